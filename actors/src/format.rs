@@ -27,7 +27,9 @@
 //!                   table 26, the activity of workflows; batches that retry now, rerun or compare attributes
 //!   6       0.10.0  table 27, the marks of effect ledgers; late results and settlements; signals that are delivered
 //!                   again; corrected items; reruns that release their origin; definitions with `retain_open_items`;
-//!                   batches that test their selection in the commit that acts, and that skip repeats
+//!                   batches that test their selection in the commit that acts, and that skip repeats;
+//!                   rules 3; the deadlines of children and signals; table 28, tombstones; definitions with
+//!                   `stable_keys`
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -153,13 +155,17 @@ pub(crate) const BATCH_CONDITIONS: u32 = 6;
 
 /// The first format that marks the runs with open items, and stores late results, settlements and corrected items.
 pub(crate) const LEDGER: u32 = 6;
+/// The first format with rules 3, and whose children and signals carry a deadline.
+pub(crate) const DEADLINES: u32 = 6;
+/// The first format with `stable_keys` and tombstones.
+pub(crate) const TOMBSTONES: u32 = 6;
 
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.
-const RULES_KNOWN: [u32; 2] = [RULES, NEWEST_RULES];
+const RULES_KNOWN: [u32; 3] = [RULES, 2, NEWEST_RULES];
 
 /// Each table's id, and the format that introduced it.
-const TABLES: [(u8, u32); 36] = [
+const TABLES: [(u8, u32); 37] = [
     (1, 1),
     (2, 1),
     (3, 1),
@@ -187,6 +193,7 @@ const TABLES: [(u8, u32); 36] = [
     (25, RECEIVER_WATERMARKS),
     (26, ACTIVITY),
     (27, LEDGER),
+    (28, TOMBSTONES),
     (32, 1),
     (33, 1),
     (34, 1),
@@ -214,8 +221,12 @@ pub fn knows() -> SupportedFormats {
 
 /// The rules version of the runs that begin under a format.
 pub(crate) fn rules_of(format: u32) -> u32 {
-    let is_reverted = failpoints::is_active(failpoints::HANDLER_KEY_BY_POSITION);
-    if format >= STABLE_KEYS && !is_reverted { NEWEST_RULES } else { RULES }
+    match format {
+        _ if failpoints::is_active(failpoints::HANDLER_KEY_BY_POSITION) => RULES,
+        DEADLINES.. => NEWEST_RULES,
+        STABLE_KEYS => 2,
+        _ => RULES,
+    }
 }
 
 /// True if a redriven unit keeps its child under a format.
@@ -256,7 +267,8 @@ pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8
     let schema = extras.newer_schema_feature.map(|feature| (feature, SCHEMA_FEATURES));
     let functions = (!extras.functions.is_empty()).then_some(("`functions`", FUNCTIONS));
     let retention = extras.retains_open_items.then_some(("`retain_open_items`", LEDGER));
-    let newest = retention.or(functions).or(extras.has_replies.then_some(("`reply_to`", REPLIES)));
+    let keys = extras.has_stable_keys.then_some(("`stable_keys`", TOMBSTONES));
+    let newest = keys.or(retention).or(functions).or(extras.has_replies.then_some(("`reply_to`", REPLIES)));
     let newest = newest.or(schema).or(dispatch_order).or(callbacks).or(next_version).or(on_failure).or(calendar);
     let newest = newest.or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));
     let Some((extension, needed)) = newest.filter(|(_, needed)| format < *needed) else {

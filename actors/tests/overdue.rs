@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use orbit_actors::api::Registered;
+use orbit_actors::api::{Redrive, Registered, StartExecution};
+use orbit_wire::api::MigrateExecutionRequest;
 
 use crate::support::nodes::Cluster;
 use crate::support::{Node, begin, complete, deploy, end, poll, register, settings, start};
@@ -59,6 +60,38 @@ steps:
   - {id: release, after: [charge], signal: {name: go, execution: warehouse}}
   - {id: naps, for: {each: range(300)}, steps: [{id: nap, sleep: 1s}]}
 ---
+name: crowd
+version: 1.0.0
+tasks: {t: {version: 1.0.0}}
+timeout: 3s
+steps:
+  - {id: charge, task: t, compensate: {task: t}}
+  - {id: parcels, after: [charge], for: {each: range(1000)}, workflow: {name: shipment, version: 1.0.0}}
+---
+name: slow
+version: 1.0.0
+tasks: {t: {version: 1.0.0}}
+steps:
+  - {id: pack, task: t, compensate: {task: t}}
+  - {id: ship, after: [pack], workflow: {name: shipment, version: 1.0.0}}
+---
+name: carrier
+version: 1.0.0
+steps: [{id: slow, workflow: {name: slow, version: 1.0.0}}]
+---
+name: lenient
+version: 1.0.0
+steps: [{id: carrier, deadline: 3s, workflow: {name: carrier, version: 1.0.0}}]
+---
+name: lenient
+version: 2.0.0
+steps: [{id: carrier, workflow: {name: carrier, version: 1.0.0}}]
+---
+name: late
+version: 1.0.0
+timeout: 3s
+steps: [{id: nap, sleep: 4s}]
+---
 name: race
 version: 1.0.0
 tasks: {t: {version: 1.0.0}}
@@ -91,7 +124,7 @@ async fn resume_late(node: &Node, worker: &Registered) -> Option<String> {
 
 #[tokio::test(start_paused = true)]
 async fn resume_after_the_timeout_starts_no_task_in_the_run_a_child_or_a_signals_receiver() {
-    for workflow in ["timeout", "parent", "sender"] {
+    for workflow in ["timeout", "parent", "sender", "crowd"] {
         let cluster = cluster().await;
         let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
         begin(node, start("warehouse", "warehouse", "{}")).await;
@@ -127,5 +160,53 @@ async fn timer_that_was_due_before_the_timeout_still_fires_first() {
     node.pause("order").await.unwrap();
     assert_eq!(resume_late(node, &worker).await, None);
     assert_eq!(end(node, "order").await, "COMPLETED");
+    cluster.end().await;
+}
+
+/// Pauses `order` past its deadline while its grandchild packs. Returns once that has stopped by itself.
+async fn pack_past_the_deadline(node: &Node, worker: &Registered) {
+    begin(node, StartExecution { version: Some("1.0.0".to_owned()), ..start("lenient", "order", "{}") }).await;
+    let pack = poll(node, worker).await;
+    node.pause("order").await.unwrap();
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    complete(node, &pack, "{}").await;
+    node.resume(&pack.execution_id).await.unwrap();
+    assert!(node.poll(&worker.worker_session_id, 1, Duration::from_secs(2)).await.unwrap().is_empty());
+    assert_eq!(node.show(&pack.execution_id, None).await.unwrap().summary.status, "PAUSED");
+}
+
+#[tokio::test(start_paused = true)]
+async fn descendant_of_a_paused_execution_stops_at_its_deadline() {
+    let cluster = cluster().await;
+    let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+    pack_past_the_deadline(node, &worker).await;
+    assert_eq!(resume_late(node, &worker).await.unwrap(), "compensate:pack");
+    assert_eq!(end(node, "order").await, "FAILED");
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn descendant_goes_on_once_a_migration_has_removed_the_deadline() {
+    let cluster = cluster().await;
+    let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+    pack_past_the_deadline(node, &worker).await;
+    let (execution_id, version) = ("order".to_owned(), "2.0.0".to_owned());
+    node.migrate(&MigrateExecutionRequest { execution_id, version, ..Default::default() }).await.unwrap();
+    complete(node, &poll(node, &worker).await, "{}").await;
+    assert_eq!(end(node, "order.carrier").await, "COMPLETED");
+    node.resume("order").await.unwrap();
+    assert_eq!(end(node, "order").await, "COMPLETED");
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn every_redrive_gets_the_same_timeout() {
+    let cluster = cluster().await;
+    let node = cluster.node(1);
+    begin(node, start("late", "order", "{}")).await;
+    for _ in 0..3 {
+        assert_eq!(end(node, "order").await, "TIMED_OUT");
+        node.redrive(Redrive { execution_id: "order".to_owned(), ..Redrive::default() }).await.unwrap();
+    }
     cluster.end().await;
 }

@@ -62,6 +62,28 @@ fn failed_run_leaves_signals_unanswered_until_its_redrive() {
 }
 
 #[test]
+fn failed_attempt_of_a_block_tells_its_sender_why() {
+    let shop = started(&format!("steps: [{{id: turn, retry: {{initial_delay: 1h, max_delay: 1h}}, steps: [{TURN}]}}]"));
+    let sent = send(&shop, "a");
+    let token = shop.poll()["token"].clone();
+    let failure = json!({"token": token, "error_code": "LOW", "error_message": "only 5 are left", "retryable": false});
+    shop.post("tasks/fail", failure);
+    let answer = reply(&shop, &sent);
+    assert_eq!(answer["reason"], "attempt 1 of turn failed with LOW before it replied");
+    assert_eq!(answer["error_message"], "only 5 are left");
+}
+
+#[test]
+fn signal_that_no_wait_matches_stays_pending_with_a_hint() {
+    let shop = started(&format!("steps: [{}]", TURN.replace("signal: go", "signal: go, where: has(payload.n)")));
+    let rejected = reply(&shop, &send(&shop, "a"));
+    assert_eq!(rejected["status"], "pending");
+    assert_says(&rejected["hint"], "no open wait matches");
+    let taken = reply(&shop, &shop.post("executions/c/signals/go", json!({"n": 1})));
+    assert_eq!((&taken["status"], &taken["hint"]), (&json!("pending"), &Value::Null));
+}
+
+#[test]
 fn command_starts_the_execution_and_prints_the_reply() {
     let shop = Shop::new(&[&document("chat", &format!("steps: [{TURN}]"))]);
     let command = |wait| shop.node.client(&format!("signal c go --start-workflow chat --dedup-id a --wait {wait}"));

@@ -86,7 +86,11 @@ func (e *Execution) SignalAndWait(ctx context.Context, name string, value, targe
 	case err != nil:
 		return err
 	case response.Status == "unanswered":
-		return &SignalUnansweredError{Reason: response.GetReason(), ErrorCode: response.GetErrorCode()}
+		reason := response.GetReason()
+		if response.ErrorMessage != nil {
+			reason += ": " + response.GetErrorMessage()
+		}
+		return &SignalUnansweredError{Reason: reason, ErrorCode: response.GetErrorCode()}
 	case target == nil:
 		return nil
 	}

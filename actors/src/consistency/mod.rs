@@ -35,6 +35,7 @@ mod report;
 mod run;
 mod scan;
 mod schedules;
+mod tombstones;
 mod webhooks;
 
 pub(crate) use checker::Checker;

@@ -38,6 +38,8 @@ enum Stage {
     Batches(Vec<u8>),
     /// The scan is reading the counts for charts, and continues at this key.
     Activity(Vec<u8>),
+    /// The scan is reading the tombstones, and continues at this key.
+    Tombstones(Vec<u8>),
     /// The scan is reading the claims and permits, and continues at this key.
     Limits(Vec<u8>),
     /// The scan is reading the topics and completion tokens, and continues at this key.
@@ -115,7 +117,9 @@ impl Scan {
             Stage::Batches(from) => super::batches::scan_chunk(reader, from, &mut self.findings)?
                 .map_or_else(|| Stage::Activity(crate::storage::activity::all().from), Stage::Batches),
             Stage::Activity(from) => super::activity::scan_chunk(reader, from, &mut self.findings)?
-                .map_or(Stage::Callbacks(Vec::new()), Stage::Activity),
+                .map_or_else(|| Stage::Tombstones(crate::storage::tombstones::all().from), Stage::Activity),
+            Stage::Tombstones(from) => super::tombstones::scan_chunk(reader, from, &mut self.findings)?
+                .map_or(Stage::Callbacks(Vec::new()), Stage::Tombstones),
             Stage::Callbacks(from) => self
                 .callbacks
                 .scan_chunk(reader, from, &mut self.findings)?

@@ -55,17 +55,13 @@ impl ClusterPause {
         !self.0.borrow().backup.is_empty()
     }
 
-    /// True if this time is before the cluster's restore point. The lost cluster may then have continued the work.
-    pub(crate) fn precedes_restore(&self, time_ms: u64) -> bool {
-        self.is_restored() && time_ms <= self.0.borrow().time_ms
-    }
-
     /// True if an execution that was created at this time may also have existed in the lost cluster. Children,
     /// occurrences and repeated requests are created again after the resume.
     pub(crate) fn may_repeat_lost_work(&self, created_at_ms: u64) -> bool {
         const REPEATS_MS: u64 = 7 * 86_400_000;
         let record = self.0.borrow();
-        !record.backup.is_empty() && created_at_ms <= record.resumed_at_ms.unwrap_or(record.time_ms) + REPEATS_MS
+        let until_ms = record.resumed_at_ms.unwrap_or(record.time_ms) + REPEATS_MS;
+        !record.backup.is_empty() && (record.paused || created_at_ms <= until_ms)
     }
 
     /// The time by which a timeout that began at `started_ms` is extended.

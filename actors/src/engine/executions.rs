@@ -53,6 +53,15 @@ impl EngineCore {
         if may_wait { self.shard(id)?.delayed_until(id).await } else { Ok(None) }
     }
 
+    /// The reason for which an execution was cancelled, if it has one. Nodes before format 6 cannot be asked for it.
+    pub async fn cancel_reason(&self, state: &ExecutionState) -> Result<Option<String>> {
+        let crate::api::Summary { execution_id, run, status, .. } = &state.summary;
+        if *status != "CANCELLED" || self.router()?.formats.current() < format::LEDGER {
+            return Ok(None);
+        }
+        Ok(self.shard(execution_id)?.cancel_reason(execution_id, *run).await?.filter(|reason| !reason.is_empty()))
+    }
+
     async fn start_with(&self, mut request: StartExecution, time: Option<StartTime>) -> Result<Started> {
         let router = self.router()?;
         let (version, id) = (request.version.as_deref(), request.execution_id.as_deref());

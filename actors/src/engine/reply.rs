@@ -13,6 +13,8 @@ use crate::format;
 use crate::queries::reply::{FindReply, ReplyProgress};
 use crate::routing::wait::WaitCondition;
 
+const BUFFERED: &str = "no open wait matches the signal, so it stays buffered for a later one";
+
 impl EngineCore {
     /// Returns once the signal has a reply or can get none, or after `timeout`.
     pub async fn wait_reply(&self, request: &pb::WaitReplyRequest, timeout: Duration) -> Result<pb::WaitReplyResponse> {
@@ -35,9 +37,11 @@ impl EngineCore {
                 ReplyProgress::Unanswered => ("unanswered", None, find.search.unanswered),
                 ReplyProgress::Replied(reply) => ("replied", Some(reply.as_str().to_owned().into()), None),
             };
-            let (reason, error_code) = unanswered.map_or((None, None), |it| (Some(it.reason), it.error_code));
+            let (reason, error_code, error_message) =
+                unanswered.map_or((None, None, None), |it| (Some(it.reason), it.error_code, it.error_message));
+            let hint = (status == "pending" && find.search.receiver.is_none()).then(|| BUFFERED.to_owned());
             let (status, run, seq) = (status.to_owned(), find.run, find.search.seq);
-            return Ok(pb::WaitReplyResponse { status, reply, reason, error_code, run, seq });
+            return Ok(pb::WaitReplyResponse { status, reply, reason, error_code, run, seq, error_message, hint });
         }
     }
 }

@@ -19,6 +19,19 @@ impl EngineCore {
         self.router().is_ok_and(|router| router.pause.is_paused())
     }
 
+    /// The warning for an execution that a client has just started under an id of its choice.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn start_warning(&self, id: &str) -> Option<String> {
+        let router = self.router().ok()?;
+        router.pause.may_repeat_lost_work(router.definitions.meta().now_ms()).then(|| {
+            format!(
+                "the cluster was restored from a backup; if the lost cluster ran {id}, that work runs again: with new \
+                 idempotency keys, or under `stable_keys` with the old ones, even those of refunded steps"
+            )
+        })
+    }
+
     async fn restore_row(&self) -> Result<Row<RestoreRecord>> {
         let router = self.router()?;
         router.peers.read_index(router.definitions.meta(), None).await?;

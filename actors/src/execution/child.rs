@@ -85,7 +85,9 @@ impl ExecutionActorState {
         };
         let (key_seed, ancestor_permits) =
             (self.context.formats.storable_key_seed(start.key_seed), start.ancestor_permits);
-        let origin = Origin { parent: Some(parent), key_seed, ancestor_permits, ..Origin::default() };
+        let StartChild { deadline, has_stable_keys, .. } = start;
+        let origin =
+            Origin { parent: Some(parent), key_seed, ancestor_permits, deadline, has_stable_keys, ..Origin::default() };
         self.begin(&Start { request, definition, time: None }, origin, commit).map(drop)
     }
 
@@ -103,6 +105,7 @@ impl ExecutionActorState {
             Continuation::Output(output) => self.answer_parent(parent, Ok(output), commit),
             Continuation::Redrive(definition, _) => {
                 commit.claims.ancestor_permits = start.ancestor_permits;
+                self.loaded.iter_mut().for_each(|loaded| _ = loaded.set_deadline(start.deadline));
                 self.apply_migration(redrive(definition, parent.attempt), false, commit)?;
             }
         }

@@ -104,10 +104,11 @@ impl ExecutionActorState {
         let is_changed = self.loaded.as_mut().is_some_and(|loaded| std::mem::take(&mut loaded.notes.is_changed));
         let Some(LoadedRun { run, number, notes, .. }) = &self.loaded else { return Ok(None) };
         let mut record = match creation(events) {
-            Some(created) => new_record(run, created),
+            Some(created) => RunRecord { has_stable_keys: notes.has_stable_keys, ..new_record(run, created) },
             None if is_changed => self.stored_record(*number)?,
             None => return Ok(None),
         };
+        (record.deadline, record.is_held_by_deadline) = (notes.deadline, notes.is_held_by_deadline);
         if is_changed {
             record.version = run.definition().version.to_string();
             record.definition_hash.clone_from(&run.definition().hash);
@@ -168,11 +169,14 @@ impl ExecutionActorState {
         let Some(loaded) = self.loaded.as_mut() else { return Ok(()) };
         add_index_writes(&id, loaded.run.state(), events, &differences, writes);
         let mut messages = outbox::outgoing(&loaded.run, events);
+        messages.extend(loaded.changed_deadlines(&self.context, events));
         loaded.postpone_stops(&self.context, &mut messages);
         for mut message in messages {
             if let Some(Body::Start(start)) = &mut message.body {
                 start.ancestor_permits.clone_from(&workflow_permits);
+                start.has_stable_keys = loaded.has_stable_keys();
             }
+            loaded.attach_deadline(&self.context, &mut message);
             outbox::fit_format(&mut message, self.context.formats.current());
             writes.push(table::put_message(&message));
             commit.effects.outbox_slots.push(table::slot(&message.to));
@@ -338,6 +342,7 @@ fn new_record(run: &Run, created: &WorkflowCreated) -> RunRecord {
         fairness_key: created.fairness_key.clone(),
         created_at_ms: run.state().head.created_at_ms,
         key_seed: run.key_seed(),
+        retired_keys: run.retired_keys().iter().copied().collect(),
         ..RunRecord::default()
     }
 }

@@ -95,8 +95,6 @@ pub(crate) struct CommitBatch {
     pub(crate) is_set_aside: bool,
     /// Approximate size of the events and of the messages that have no event.
     pub(crate) bytes: usize,
-    /// True if the execution has received its start and its stop together, so no task is dispatched eagerly.
-    pub(crate) stops_new_child: bool,
     /// True if this batch continues a decision that was split over commits.
     pub(crate) continues_decision: bool,
     /// Set if the batch's only input is a forced cancel or a removal, which run no workflow rules.

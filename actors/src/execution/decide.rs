@@ -154,6 +154,9 @@ impl ExecutionActorState {
         now_ms: u64,
         command: C,
     ) -> Result<C::Answer> {
+        if self.must_wait_for_parent() {
+            self.hold_if_overdue(commit);
+        }
         let (answer, events) = self.apply_command(commit, now_ms, command)?;
         self.record_events(commit, events);
         Ok(answer)
@@ -281,7 +284,7 @@ impl ExecutionActorState {
         };
         if self.load().is_ok_and(|loaded| loaded.is_some_and(waits)) {
             if self.is_past_deadline(&ready.unit.unit) {
-                self.fire_due_timers(commit);
+                self.enforce_deadline(commit);
                 return self.context.dispatcher.enqueue(self.context.shard, ready);
             }
             // No retry is recorded for this dispatch: if the commit fails, the dispatcher rereads the queue's rows.
@@ -309,7 +312,7 @@ impl ExecutionActorState {
         {
             self.context.dispatcher.note_queue_timeout(&queue, std::time::Duration::from_millis(timeout_ms));
         }
-        if commit.claims.is_full() || !self.update_task_claim(commit, unit) || commit.stops_new_child {
+        if commit.claims.is_full() || !self.update_task_claim(commit, unit) {
             return;
         }
         let may_dispatch =

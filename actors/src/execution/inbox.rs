@@ -4,10 +4,10 @@
 use opentelemetry::TraceId;
 use orbit_raft::failpoint::{self, Failpoint};
 use orbit_wire::engine::message::Body;
-use orbit_wire::engine::{Answer, AnswerError, Message, SendSignal, StopChild, answer};
+use orbit_wire::engine::{Answer, AnswerError, Message, SendSignal, SetDeadline, StopChild, answer};
 use workflow::command::{Cancel, DeliveryResult, SendSignal as Signal, undeliverable};
-use workflow::event::{Parent, TaskError};
-use workflow::internal::working::{ReplaceChild, Run, with_left_work};
+use workflow::event::TaskError;
+use workflow::internal::working::{ReplaceChild, Run, not_sent, with_left_work};
 use workflow::state::Head;
 use workflow::value::Payload;
 
@@ -26,8 +26,10 @@ impl ExecutionActorState {
             return Err(reason.error());
         }
         let (key, last) = self.watermark(batch.source, commit)?;
-        commit.stops_new_child |= batch.stops_new_child();
         for (number, message) in batch.messages.into_iter().filter(|(number, _)| Some(*number) > last) {
+            if !self.must_proceed() && self.is_refusal_after_deadline(&message) {
+                self.enforce_deadline(commit);
+            }
             // A decision that was split over several commits must finish first. This code makes the sender resend the
             // remaining messages at once.
             if self.must_proceed() || !commit.has_room() {
@@ -40,6 +42,14 @@ impl ExecutionActorState {
             }
         }
         Ok(())
+    }
+
+    /// True if the message fails a unit whose deadline has not fired yet. That must come first, and decide the outcome.
+    fn is_refusal_after_deadline(&self, message: &Message) -> bool {
+        let Some(Body::Answer(Answer { step, result: Some(answer::Result::Error(error)), .. })) = &message.body else {
+            return false;
+        };
+        error.code == not_sent().code && self.is_past_deadline(step)
     }
 
     /// The key and the value of this execution's watermark for messages from `source`.
@@ -60,11 +70,22 @@ impl ExecutionActorState {
     }
 
     fn receive_message(&mut self, message: Message, trace: Option<TraceId>, commit: &mut CommitBatch) -> Result<()> {
+        // A child that exists must answer a repeated start itself.
+        let is_repeat = matches!(message.body, Some(Body::Start(_)))
+            && self.loaded.as_ref().is_some_and(|it| !it.run.state().is_over());
+        if !is_repeat && self.refuse_if_late(&message, commit) {
+            return Ok(());
+        }
         let Message { from, body, .. } = message;
         match body {
             Some(Body::Start(start)) => self.start_child(start, trace, commit)?,
             Some(Body::Signal(signal)) => self.signal_from(&from, signal, commit)?,
             Some(Body::Stop(stop)) => self.stop_child(&from, &stop, commit)?,
+            Some(Body::SetDeadline(SetDeadline { step, deadline })) => {
+                if self.load()?.is_some_and(|it| is_from_parent(&it.run, &from, &step) && !it.run.state().is_over()) {
+                    self.receive_deadline(deadline, commit);
+                }
+            }
             Some(Body::Answer(answer)) => self.receive_answer(answer, commit)?,
             Some(Body::StartScheduled(start)) => self.start_scheduled(&from, start, commit)?,
             Some(Body::CheckScheduled(check)) => self.check_scheduled(&from, &check, commit)?,
@@ -76,7 +97,7 @@ impl ExecutionActorState {
     }
 
     fn signal_from(&mut self, from: &str, signal: SendSignal, commit: &mut CommitBatch) -> Result<()> {
-        let SendSignal { name, payload: text, run, step, attempt, created_at_ms, idempotency_key } = signal;
+        let SendSignal { name, payload: text, run, step, attempt, created_at_ms, idempotency_key, .. } = signal;
         // The keys of an event handler derive from this id, whenever the signal arrives (L11).
         let has_handler = self.load()?.is_some_and(|loaded| loaded.run.definition().handlers.event.contains_key(&name));
         let dedup_id = idempotency_key.filter(|_| has_handler).map(|key| format!("step:{key}"));
@@ -95,6 +116,8 @@ impl ExecutionActorState {
     fn stop_child(&mut self, from: &str, stop: &StopChild, commit: &mut CommitBatch) -> Result<()> {
         let Some(loaded) = self.load()? else { return Ok(()) };
         let Some(cancel) = cancel(&loaded.run, from, stop) else { return Ok(()) };
+        // The parent now waits for the child's end, whatever the time is.
+        loaded.set_deadline(None);
         // A continued child that waits for a limit needs its permit only to run an end handler, or a compensation that
         // a migration has added.
         let handlers = &loaded.run.definition().handlers;
@@ -149,9 +172,11 @@ pub(super) fn requested_cancel(run: &Run, message: &Message) -> Option<Cancel> {
 /// Builds the cancel command for a stop message. Returns `None` unless the message comes from the parent unit that
 /// started this child.
 fn cancel(run: &Run, from: &str, stop: &StopChild) -> Option<Cancel> {
-    let ours = |parent: &Parent| parent.execution_id == from && *parent.step == *stop.step;
-    let ours = run.state().head.parent.as_ref().is_some_and(ours);
-    ours.then(|| Cancel { reason: "parent".to_owned(), force: stop.force })
+    is_from_parent(run, from, &stop.step).then(|| Cancel { reason: "parent".to_owned(), force: stop.force })
+}
+
+fn is_from_parent(run: &Run, from: &str, step: &str) -> bool {
+    run.state().head.parent.as_ref().is_some_and(|parent| parent.execution_id == from && &*parent.step == step)
 }
 
 pub(super) fn payload(text: &[u8]) -> Result<Payload> {

@@ -50,7 +50,6 @@ impl ExecutionActorState {
             });
             cached_bytes = measure_cached(|| {
                 self.fill_batch(commit);
-                self.expire_overdue_messages(commit);
                 self.close(commit);
             });
             self.loaded.iter_mut().for_each(|loaded| loaded.cached_bytes += cached_bytes);

@@ -51,6 +51,9 @@ pub(crate) struct RunNotes {
     pub(crate) successor: Option<engine::Successor>,
     pub(crate) released_reruns: u32,
     pub(crate) uncertain_runs: Vec<u32>,
+    pub(crate) deadline: Option<engine::Deadline>,
+    pub(crate) is_held_by_deadline: bool,
+    pub(crate) has_stable_keys: bool,
     /// True if the next commit must write the record.
     pub(crate) is_changed: bool,
 }
@@ -186,6 +189,9 @@ impl LoadedRun {
                 successor: record.successor,
                 released_reruns: record.released_reruns,
                 uncertain_runs: record.uncertain_runs,
+                deadline: record.deadline,
+                is_held_by_deadline: record.is_held_by_deadline,
+                has_stable_keys: record.has_stable_keys,
                 is_changed: false,
             },
             waiting_claims: 0,

@@ -86,7 +86,7 @@ impl Migrate {
     }
 
     fn restore_warning(&self, context: &Context, run: &Run) -> Option<MigrationFinding> {
-        if !self.update_queued_tasks || !context.pause.precedes_restore(run.state().head.first_created_at_ms) {
+        if !self.update_queued_tasks || !context.pause.may_repeat_lost_work(run.state().head.first_created_at_ms) {
             return None;
         }
         let affected = self.command().ok()?.affected_work(run, context.group.now_ms()).ok()?;

@@ -12,17 +12,17 @@ impl ExecutionActorState {
         let pause = &self.context.pause;
         let loaded =
             self.loaded.as_ref().filter(|loaded| pause.extension_ms(loaded.run.state().head.created_at_ms) > 0);
-        let started_ms = loaded.and_then(|loaded| timeout_started_ms(&loaded.run, timer));
+        let started_ms = loaded.and_then(|it| timeout_started_ms(&it.run, timer.kind, &timer.unit.unit, timer.due_ms));
         timer.due_ms.saturating_add(started_ms.map_or(0, |started_ms| pause.extension_ms(started_ms)))
     }
 }
 
 /// The time from which a timeout or deadline counts. `None` for any other timer, such as a sleep or a retry delay.
-fn timeout_started_ms(run: &Run, timer: &Timer) -> Option<u64> {
-    let (state, name) = (run.state(), &*timer.unit.unit);
-    match (timer.kind, name.strip_prefix(DEADLINE)) {
+pub(super) fn timeout_started_ms(run: &Run, kind: TimerKind, name: &str, due_ms: u64) -> Option<u64> {
+    let state = run.state();
+    match (kind, name.strip_prefix(DEADLINE)) {
         // A redrive has started the timeout again.
-        (TimerKind::Run, _) if state.head.ends > 1 => Some(timer.due_ms.saturating_sub(run.definition().timeout_ms?)),
+        (TimerKind::Run, _) if state.head.ends > 1 => Some(due_ms.saturating_sub(run.definition().timeout_ms?)),
         (TimerKind::Run, _) => Some(state.head.started_at_ms.unwrap_or(state.head.created_at_ms)),
         (TimerKind::Attempt | TimerKind::Queue, _) => Some(state.unit(name)?.at_ms),
         (TimerKind::Timer, Some(step)) => Some(state.unit(step)?.started_at_ms),

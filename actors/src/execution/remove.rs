@@ -73,8 +73,10 @@ impl ExecutionActorState {
             }
         };
         let writes = match what {
-            Removal::Run { run, .. } if !is_all => self.run_deletes(*run)?,
-            _ => self.all_deletes()?,
+            Removal::Run { run, .. } if !is_all => {
+                [self.run_deletes(*run)?, self.tombstone_writes(Some(*run))?].concat()
+            }
+            _ => [self.all_deletes()?, self.tombstone_writes(None)?].concat(),
         };
         let expected = self.loaded.as_ref().map(|loaded| loaded.expected);
         commit.parts.extend(expected.map(|expected| self.part(newest, expected, Vec::new(), writes)));

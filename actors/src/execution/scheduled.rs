@@ -63,7 +63,7 @@ impl ExecutionActorState {
         let key_seed = if is_stable { child_key_seed(&workflow, 0) } else { key_seed };
         let request = StartExecution { workflow, version, input, fairness_key, priority, ..StartExecution::default() };
         let schedule = Some((schedule.to_owned(), at_ms));
-        let origin = Origin { schedule, key_seed: Some(key_seed), ..Origin::default() };
+        let origin = Origin { schedule, key_seed: Some(key_seed), has_stable_keys: true, ..Origin::default() };
         self.begin(&Start { request, definition, time: None }, origin, commit).map(drop)
     }
 

@@ -6,7 +6,7 @@ use workflow::command::{self, CarriedSignal};
 use workflow::definition::Definition;
 use workflow::event::Parent;
 use workflow::internal::contract_with_rules;
-use workflow::internal::working::{Event, NEWEST_RULES, Run, StartRun};
+use workflow::internal::working::{Event, NEWEST_RULES, Run, StartRun, stable_key_seed};
 use workflow::value::Payload;
 
 use super::ExecutionActorState;
@@ -30,6 +30,10 @@ pub(super) struct Origin {
     pub(super) schedule: Option<(String, u64)>,
     /// The seed of the idempotency keys of a child, a scheduled execution or a rerun.
     pub(super) key_seed: Option<u64>,
+    /// True if a new start would derive the same seed.
+    pub(super) has_stable_keys: bool,
+    /// The earliest deadline around a child.
+    pub(super) deadline: Option<engine::Deadline>,
     /// The workflow permits of a child's ancestors.
     pub(super) ancestor_permits: Vec<engine::LimitKey>,
     /// The annotation of a rerun, and the results that it keeps.
@@ -68,9 +72,16 @@ impl ExecutionActorState {
 
     pub(super) fn begin(&mut self, start: &Start, origin: Origin, commit: &mut CommitBatch) -> Result<Started> {
         let request = &start.request;
-        let run = self.with_limits(Run::new(start.definition.clone(), &*self.id)).with_key_seed(origin.key_seed);
+        let is_from_client = origin.parent.is_none() && origin.schedule.is_none() && origin.rerun.is_none();
+        let own_seed = is_from_client.then(|| stable_key_seed(&start.definition, &request.input)).flatten();
+        let key_seed = own_seed.or(origin.key_seed);
+        let has_stable_keys = (own_seed.is_some() || origin.has_stable_keys) && self.keeps_tombstones();
+        let retired_keys = self.retired_keys(key_seed.filter(|_| has_stable_keys))?;
+        let run = Run::new(start.definition.clone(), &*self.id).with_key_seed(key_seed).with_retired_keys(retired_keys);
+        let run = self.with_limits(run);
         let now_ms = self.context.group.now_ms();
         let loaded = self.loaded.insert(LoadedRun::new(run, 1, ExpectedPosition::Absent));
+        (loaded.notes.deadline, loaded.notes.has_stable_keys) = (origin.deadline, has_stable_keys);
         let command = command::Start {
             priority: request.priority,
             fairness_key: request.fairness_key.clone(),

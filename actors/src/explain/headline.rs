@@ -86,6 +86,10 @@ impl Inspector<'_> {
         if self.cluster.is_paused {
             return "the cluster was restored from a backup, and nothing runs until an operator resumes it".to_owned();
         }
+        if head.paused && self.run.record().is_held_by_deadline {
+            return "the execution is paused, because a deadline around it has passed; resume or cancel its parent"
+                .to_owned();
+        }
         if head.paused {
             let held = if head.cancel.is_some() { "its cancellation waits" } else { "starts no new work" };
             return format!("the execution is paused, and {held} until it is resumed");

@@ -93,7 +93,7 @@ events! {
     28 HandlerFinished { 1 step, 2 result, 3 error }
     29 WorkflowPaused {}
     30 WorkflowResumed { 1 waited_ms }
-    31 WorkflowRedriven { 1 steps, 2 action, 3 output, 4 parent_attempt, 5 input }
+    31 WorkflowRedriven { 1 steps, 2 action, 3 output, 4 parent_attempt, 5 input, 6 timeout_at_ms }
     32 WorkflowCompleted { 1 output, 2 unconsumed_signals }
     33 WorkflowFailed { 1 error, 2 compensation, 3 unconsumed_signals }
     34 WorkflowCancelled { 1 compensation, 2 unconsumed_signals }

@@ -79,6 +79,7 @@ fn enum_values_have_the_numbers_of_the_proto_file() {
 const NEWER: &[(&str, &str)] = &[
     (r#""type":"WorkflowResumed","waited_ms":7"#, "010801f201020807"),
     (r#""type":"WorkflowRedriven","steps":[],"action":"retry","parent_attempt":2"#, "010801fa010410012002"),
+    (r#""type":"WorkflowRedriven","steps":[],"action":"retry","timeout_at_ms":2"#, "010801fa010410013002"),
     (r#""type":"WorkflowRedriven","steps":[],"action":"retry","input":{}"#, "010801fa010610012a027b7d"),
     (r#""type":"StepSucceeded","step":"a","attempt":1,"reply_to":"b""#, "0108014a080a01611001220162"),
     (r#""type":"StepAdded","step":"f.a@1","spec":{},"input":7"#, "010801aa020e0a05662e61403112027b7d1a0137"),

@@ -14,6 +14,7 @@ use orbit_wire::engine::{
     LimitKey, LimitKeyState, Message, PermitAction, PermitRequest, PermitResponse, PermitRow, WhenFull,
 };
 use workflow::internal::CollectTree;
+use workflow::internal::working::LimitCancel;
 
 use super::bucket::Bucket;
 use crate::error::Result;
@@ -170,9 +171,23 @@ impl<'a> OpenKey<'a> {
     fn name(&self) -> String {
         let name = self.limit.map_or("", |limit| &limit.name);
         match self.key.key.as_str() {
-            "" => format!("the limit {name}"),
-            key => format!("the limit {name} (key {key:?})"),
+            "" => name.to_owned(),
+            key => format!("{name} (key {key:?})"),
         }
+    }
+
+    /// The reason for cancelling `loser` in favour of the execution at this position.
+    fn replaced_by(&self, loser: &PermitRow, position: &[u8]) -> Result<String> {
+        let mut successor = None;
+        for key in [Role::Waiter, Role::Holder].map(|role| permits::permit_key(role, &self.key, position)) {
+            let row = match self.edits.get(&key) {
+                Some(edit) => edit.row.clone(),
+                None => table::get::<PermitRow>(self.reader, "permits", &key)?,
+            };
+            successor = successor.or(row.filter(|row| row.ticket != loser.ticket).and_then(|row| row.claimant));
+        }
+        let successor = successor.as_ref().map(|claimant| claimant.execution_id.as_str());
+        Ok(LimitCancel::Replaced { limit: &self.name(), successor }.to_string())
     }
 
     fn free_permits(&self) -> u64 {
@@ -251,7 +266,7 @@ impl<'a> OpenKey<'a> {
             WhenFull::Skip => {
                 for position in self.beyond(self.grantable(), self.queued(), &positions)? {
                     if let Some(row) = self.replace(Role::Waiter, position, None)? {
-                        self.respond(&row, Some(format!("skipped because {} is full", self.name())));
+                        self.respond(&row, Some(LimitCancel::Skipped { limit: &self.name() }.to_string()));
                     }
                 }
                 Ok(())
@@ -302,7 +317,7 @@ impl<'a> OpenKey<'a> {
             (is_by_age.then(|| since_ms(row)), row.arrival, ranks.get(&position(row)[..]).copied())
         });
         for (role, row) in rows.into_iter().take(excess as usize) {
-            self.respond(&row, Some(format!("replaced by a newer execution under {}", self.name())));
+            self.respond(&row, Some(self.replaced_by(&row, new.last().map_or(&[], |newest| newest))?));
             self.insert(role, PermitRow { is_cancelled: true, ..row })?;
         }
         Ok(())

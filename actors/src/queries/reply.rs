@@ -105,15 +105,15 @@ impl FindReply {
 
     /// Gives up if all steps that could reply have ended. A signal that is still buffered may reach the next run.
     fn check_steps(&mut self, run: &RunSnapshot<'_>, steps: &[&str]) -> Result<()> {
-        let mut error_code = None;
+        let mut error = None;
         for step in steps {
             match run.unit(step)?.filter(|unit| unit.is_resolved() && self.search.receiver.is_some()) {
-                Some(unit) => error_code = error_code.or(unit.error.map(|error| error.code)),
+                Some(unit) => error = error.or(unit.error),
                 None => return Ok(()),
             }
         }
         let reason = if steps.is_empty() { "no step replies to this signal" } else { "no step is left to reply" };
-        self.search.unanswered.get_or_insert(Unanswered { reason: reason.to_owned(), error_code });
+        self.search.unanswered.get_or_insert(Unanswered::new(reason.to_owned(), error.as_ref()));
         Ok(())
     }
 

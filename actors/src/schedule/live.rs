@@ -8,6 +8,7 @@ use orbit_wire::api::BackfillScheduleResponse;
 use orbit_wire::engine::{
     OccurrenceCause as Cause, OccurrenceOutcome as Outcome, Overlap, ScheduleBacklog, ScheduleTiming,
 };
+use workflow::internal::working::Tombstone;
 
 use super::timing::Timing;
 use super::view::skip_reason;
@@ -34,6 +35,7 @@ impl Schedule {
         live: LiveOccurrences,
         now_ms: u64,
     ) -> Result<BackfillScheduleResponse> {
+        let is_past_tombstones = period.start.saturating_add(Tombstone::RETENTION_MS) < now_ms;
         let mut response =
             BackfillScheduleResponse { occurrences: self.backfill(period, now_ms)?, warnings: Vec::new() };
         if let Some(added) = self.state.backlog.last_mut().filter(|_| response.occurrences > 0) {
@@ -42,6 +44,13 @@ impl Schedule {
                 response.warnings.push(SKIP_WARNING.to_owned());
             }
         }
+        response.warnings.extend((is_past_tombstones && response.occurrences > 0).then(|| {
+            format!(
+                "an occurrence that was deleted over {} days ago runs again with its old idempotency keys, even those \
+                 of refunded steps",
+                Tombstone::RETENTION_DAYS
+            )
+        }));
         Ok(response)
     }
 

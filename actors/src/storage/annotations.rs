@@ -3,6 +3,7 @@
 use orbit_wire::api as pb;
 use orbit_wire::engine::run_annotation::Fact;
 use orbit_wire::engine::{Migration, RefusedMigration, RunAnnotation, RunRecord};
+use workflow::internal::CollectTree;
 use workflow::internal::working::Run;
 
 /// Limit of a run's annotations, because every load of the run reads them.
@@ -19,7 +20,8 @@ pub(crate) fn migrations(annotations: &[RunAnnotation]) -> impl Iterator<Item = 
 /// Gives a loaded run what only its record has.
 pub(crate) fn restore(run: Run, record: &RunRecord) -> Run {
     let revised = migrations(&record.annotations).flat_map(|(_, migration)| migration.revised_steps.iter().cloned());
-    run.with_rules(record.rules).with_key_seed(record.key_seed).with_revised_steps(revised)
+    let run = run.with_key_seed(record.key_seed).with_retired_keys(record.retired_keys.iter().copied().collect_tree());
+    run.with_rules(record.rules).with_revised_steps(revised)
 }
 
 /// The refusal, if the run could not begin on the version chosen for it. It is returned until an operator chooses

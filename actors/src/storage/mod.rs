@@ -47,6 +47,7 @@ pub(crate) mod schedule;
 pub(crate) mod search_index;
 pub(crate) mod table;
 pub(crate) mod task_order;
+pub(crate) mod tombstones;
 pub(crate) mod unit_step;
 pub(crate) mod webhooks;
 

@@ -158,7 +158,7 @@ impl Caller {
     pub(super) async fn end(&mut self, id: &str) -> Result<String, Box<Status>> {
         loop {
             let timeout_ms = u64::try_from(WAIT.as_millis()).ok();
-            let request = WaitExecutionRequest { execution_id: id.to_owned(), timeout_ms };
+            let request = WaitExecutionRequest { execution_id: id.to_owned(), timeout_ms, follow: false };
             match self.0.wait_execution(request).await.map(tonic::Response::into_inner) {
                 Ok(ExecutionState { summary: Some(summary), .. }) if summary.status != "RUNNING" => {
                     return Ok(summary.status);

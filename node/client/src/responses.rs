@@ -13,6 +13,12 @@ pub use orbit_actors::api::{
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
+/// The warning in the response to a start.
+#[derive(Debug, Deserialize)]
+pub struct StartWarning {
+    pub warning: Option<String>,
+}
+
 /// All workflows.
 #[derive(Debug, Deserialize)]
 pub struct Workflows {
@@ -112,6 +118,7 @@ pub struct State {
     pub schedule_id: Option<String>,
     /// Time of a delayed start, while the execution waits for it.
     pub start_at_ms: Option<u64>,
+    pub cancel_reason: Option<String>,
     pub execution_id: String,
     pub run: u32,
     pub workflow: String,

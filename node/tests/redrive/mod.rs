@@ -4,9 +4,11 @@ mod children;
 mod compensations;
 mod corrections;
 mod dispatch_order;
+mod keys;
 mod queued;
 mod reruns;
 mod restores;
+mod signals;
 mod start_context;
 mod uncertain;
 

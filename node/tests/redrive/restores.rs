@@ -202,3 +202,62 @@ fn fix_of_a_restored_failure_warns_of_its_new_key() {
     assert_eq!(redriven["repeats"], json!([{"execution_id": "failed", "units": ["charge"], "units_omitted": 0}]));
     assert_says(&redriven["warnings"], "the lost cluster may have succeeded");
 }
+
+#[test]
+fn repeated_start_warns_and_keeps_stable_keys() {
+    let steps = "steps: [{id: charge, task: t}]";
+    let (old, target) =
+        backed_up(&[&document("plain", steps), &document("stable", &format!("stable_keys: true\n{steps}"))]);
+    let backup = back_up(&old);
+    let charge = |shop: &Shop, workflow: &str| {
+        let warning = shop.run(&format!("start {workflow} --id {workflow}"));
+        (warning, shop.succeed("charge")["idempotency_key"].take())
+    };
+    let before = ["plain", "stable"].map(|workflow| charge(&old, workflow));
+    assert_eq!(before[0].0, "");
+
+    let shop = restore(old, &target, &backup);
+    shop.post("cluster/resume", json!({}));
+    let after = ["plain", "stable"].map(|workflow| charge(&shop, workflow));
+    assert_says(&after[0].0, "if the lost cluster ran plain");
+    assert_eq!([0, 1].map(|at| before[at].1 == after[at].1), [false, true]);
+    assert_eq!(shop.post("executions", json!({"workflow": "plain"}))["warning"], Value::Null);
+    assert_eq!(shop.post("executions", json!({"workflow": "plain", "execution_id": "plain"}))["warning"], Value::Null);
+}
+
+#[test]
+fn correction_of_a_repeated_start_warns_of_its_new_key() {
+    let payout = document("payout", "stable_keys: true\nsteps: [{id: pay, task: t, input: {to: '${input.to}'}}]");
+    let (old, target) = backed_up(&[&payout]);
+    let backup = back_up(&old);
+    let shop = restore(old, &target, &backup);
+    shop.post("cluster/resume", json!({}));
+    shop.post("executions", json!({"workflow": "payout", "execution_id": "p", "input": {"to": "typo"}}));
+    shop.fail("pay");
+    shop.ends("p", "FAILED");
+    let redriven = shop.post("executions/p/redrive", json!({"input": {"to": "ann"}}));
+    assert_says(&redriven["warnings"], "the lost cluster may have succeeded");
+}
+
+#[test]
+fn children_ship_nothing_once_their_parents_have_timed_out_in_the_outage() {
+    let parent = format!("timeout: 5s\nsteps: [{{id: ship, {}}}]", calls("shipment"));
+    let (old, target) =
+        backed_up(&[&document("shipment", "steps: [{id: ship, task: t}]"), &document("order", &parent)]);
+    let ids = Vec::from_iter((0..20).map(|number| format!("o{number}")));
+    ids.iter().for_each(|id| old.start("order", id));
+    let due = std::time::Instant::now() + std::time::Duration::from_secs(5);
+    let backup = back_up(&old);
+
+    let shop = restore(old, &target, &backup);
+    eventually("the timeouts", || (std::time::Instant::now() > due).then_some(()));
+    let poll = || shop.send("workers/poll", json!({"worker_session_id": shop.session, "wait_ms": 3_000}));
+    let polled = std::thread::scope(|scope| {
+        let polled = scope.spawn(poll);
+        shop.post("cluster/resume", json!({}));
+        polled.join().unwrap()
+    });
+    assert_eq!(polled.status, 204, "{}", polled.text());
+    ids.iter().for_each(|id| drop(shop.ends(id, "TIMED_OUT")));
+    shop.verify();
+}

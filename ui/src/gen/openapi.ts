@@ -1263,6 +1263,7 @@ export interface components {
             run: components["schemas"]["Count"];
             seq: components["schemas"]["Count"];
             signal: string;
+            warning?: string;
         };
         Span: number;
         StalledWork: {
@@ -1289,6 +1290,7 @@ export interface components {
             execution_id: components["schemas"]["ExecutionId"];
             run: components["schemas"]["Count"];
             state?: components["schemas"]["State"];
+            warning?: string;
         };
         State: {
             also_redriven?: string[];
@@ -1296,6 +1298,7 @@ export interface components {
             attributes: {
                 [key: string]: unknown;
             };
+            cancel_reason?: string;
             compensation?: "none" | "completed" | "failed";
             created_at_ms: components["schemas"]["Time"];
             definition_hash: string;
@@ -1309,6 +1312,7 @@ export interface components {
             output?: components["schemas"]["Json"];
             parent?: components["schemas"]["Parent"];
             repeats?: components["schemas"]["RepeatedWork"][];
+            replaced_by?: string;
             run: components["schemas"]["Count"];
             schedule_id?: string;
             start_at_ms?: components["schemas"]["Time"];
@@ -1560,6 +1564,8 @@ export interface components {
         };
         WaitReplyResponse: {
             error_code?: string;
+            error_message?: string;
+            hint?: string;
             reason?: string;
             reply?: components["schemas"]["Json"];
             run: number;

@@ -65,7 +65,10 @@ async function exchange(nodes: Failover, request: Signal, options: CallOptions):
       const wait = { executionId, run, seq, dedupId, waitMs: BigInt(POLL_MS) };
       const response = await nodes.call(api.waitReply, wait, options, { waitMs: POLL_MS });
       if (response.status === "replied") return response.reply ?? new Uint8Array();
-      if (response.status === "unanswered") throw new SignalUnansweredError(response.reason, response.errorCode);
+      if (response.status === "unanswered") {
+        const reason = [response.reason, response.errorMessage].filter(Boolean).join(": ");
+        throw new SignalUnansweredError(reason, response.errorCode);
+      }
       ({ run, seq } = response);
       // A node that is shutting down responds immediately.
       await sleep(backoffMs(0));

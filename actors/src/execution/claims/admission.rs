@@ -183,6 +183,8 @@ impl ExecutionActorState {
     }
 
     pub(in crate::execution) fn cancel(&mut self, commit: &mut CommitBatch, cancel: Cancel) -> Result<()> {
+        // A cancel resumes the run, and ends its forward work.
+        self.loaded.iter_mut().filter(|it| !it.run.state().is_over()).for_each(|it| _ = it.set_deadline(None));
         if cancel.force {
             return self.command(commit, cancel);
         }
@@ -191,11 +193,20 @@ impl ExecutionActorState {
     }
 
     pub(in crate::execution) fn pause(&mut self, commit: &mut CommitBatch) -> Result<()> {
-        self.command_or_defer(commit, Pause, |held| held.stays_paused = true)
+        let paused = self.command_or_defer(commit, Pause, |held| held.stays_paused = true);
+        self.set_held(false);
+        paused
     }
 
     pub(in crate::execution) fn resume(&mut self, commit: &mut CommitBatch) -> Result<()> {
-        self.command_or_defer(commit, Resume, |held| held.stays_paused = false)
+        // The resume takes effect once the parent's deadline no longer applies.
+        let is_held = self.is_paused() && self.must_wait_for_parent() && !self.is_waiting_redrive(commit);
+        self.set_held(is_held);
+        if is_held { Ok(()) } else { self.command_or_defer(commit, Resume, |held| held.stays_paused = false) }
+    }
+
+    fn is_waiting_redrive(&self, commit: &mut CommitBatch) -> bool {
+        commit.claims.get(&self.context, &whole_execution(&self.id)).is_some_and(|claim| claim.redrive.is_some())
     }
 
     /// Applies a command, or defers it if a redriven execution still waits for its permits. Applying it then would run

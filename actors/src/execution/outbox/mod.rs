@@ -20,7 +20,8 @@ use crate::storage::table::MessageNumber;
 use crate::{correlation, format, permits};
 
 pub(crate) use outgoing::{
-    NO_SUCH_EXECUTION, answer_to, fit_format, outgoing, request, result, stop_request, stop_requests, with_result,
+    NO_SUCH_EXECUTION, answer_to, answer_to_request, children, fit_format, outgoing, request, result, stop_request,
+    stop_requests, with_result,
 };
 
 /// Maximum messages per batch.
@@ -52,12 +53,6 @@ impl MessageBatch {
             Some(Body::Start(start)) => Some(start),
             _ => None,
         })
-    }
-
-    /// True if the batch both starts a child and stops it.
-    pub(crate) fn stops_new_child(&self) -> bool {
-        let has_stop = self.messages.iter().any(|(_, message)| matches!(message.body, Some(Body::Stop(_))));
-        has_stop && self.child_starts().next().is_some()
     }
 
     pub(crate) fn is_for_permit_owner(&self) -> bool {

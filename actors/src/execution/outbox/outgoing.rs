@@ -1,7 +1,5 @@
 //! Derives messages to other executions from the events of a run.
 
-use std::collections::BTreeMap;
-
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{
     Answer, AnswerError, Message, OccurrenceOutcome, ParentOf, ScheduleReport, SendSignal, StartChild, StopChild,
@@ -42,21 +40,7 @@ pub(crate) fn outgoing(run: &Run, events: &[Recorded]) -> Vec<Message> {
         bodies.extend(children(run.state().units.unresolved()).map(|(key, child)| stop(key, child, true)));
         bodies.extend(end(run));
     }
-    group_by_new_child(bodies.into_iter().map(|body| message(run.execution_id(), body)).collect())
-}
-
-/// Moves the later messages for a new child up to its start. Only consecutive messages are delivered in one batch, and
-/// a child that gets its stop with its start dispatches no task.
-fn group_by_new_child(messages: Vec<Message>) -> Vec<Message> {
-    let (mut starts, mut ordered) = (BTreeMap::new(), Vec::with_capacity(messages.len()));
-    for (position, message) in messages.into_iter().enumerate() {
-        if matches!(message.body, Some(Body::Start(_))) {
-            starts.insert(message.to.clone(), position);
-        }
-        ordered.push((starts.get(&message.to).copied().unwrap_or(position), message));
-    }
-    ordered.sort_by_key(|(position, _)| *position);
-    ordered.into_iter().map(|(_, message)| message).collect()
+    bodies.into_iter().map(|body| message(run.execution_id(), body)).collect()
 }
 
 fn message(from: &str, (to, body): (String, Body)) -> Message {
@@ -93,6 +77,16 @@ pub(crate) fn answer_to(parent: &Parent) -> Answer {
     Answer { run, step: parent.step.to_string(), attempt, created_at_ms: Some(created_at_ms), ..Answer::default() }
 }
 
+/// An answer without a result, if the message starts a child or sends a signal.
+pub(crate) fn answer_to_request(message: &Message) -> Option<Answer> {
+    let (run, step, attempt, created_at_ms) = match message.body.as_ref()? {
+        Body::Start(start) => start.parent.as_ref().map(|it| (it.run, &it.step, it.attempt, Some(it.created_at_ms)))?,
+        Body::Signal(signal) => (signal.run, &signal.step, signal.attempt, signal.created_at_ms),
+        _ => return None,
+    };
+    Some(Answer { run, step: step.clone(), attempt, created_at_ms, ..Answer::default() })
+}
+
 pub(crate) fn with_result(answer: Answer, result: Result<Payload, TaskError>) -> Answer {
     let result = match result {
         Ok(output) => answer::Result::Output(output.as_str().to_owned().into()),
@@ -108,6 +102,11 @@ pub(crate) fn with_result(answer: Answer, result: Result<Payload, TaskError>) ->
 
 /// Clears the fields that the cluster format does not have yet.
 pub(crate) fn fit_format(message: &mut Message, current: u32) {
+    match message.body.as_mut().filter(|_| current < format::DEADLINES) {
+        Some(Body::Start(start)) => (start.deadline, start.has_stable_keys) = (None, false),
+        Some(Body::Signal(signal)) => signal.deadline = None,
+        _ => {}
+    }
     match message.body.as_mut().filter(|_| current < format::MESSAGE_CONTEXT) {
         Some(Body::Start(start)) => {
             start.key_seed.take_if(|_| current < format::BACKUPS);
@@ -140,7 +139,19 @@ fn delivery(id: &str, state: &RunState, step: &str, attempt: u32) -> Option<(Str
             let payload = payload.unwrap_or_else(|| Payload::from(Value::map::<&str>([])));
             let payload = payload.as_str().to_owned().into();
             let idempotency_key = unit.idempotency_key.clone();
-            Some((to, Body::Signal(SendSignal { name, payload, run, step, attempt, created_at_ms, idempotency_key })))
+            Some((
+                to,
+                Body::Signal(SendSignal {
+                    name,
+                    payload,
+                    run,
+                    step,
+                    attempt,
+                    created_at_ms,
+                    idempotency_key,
+                    deadline: None,
+                }),
+            ))
         }
         Work::Child(child) => {
             let parent = ParentOf {
@@ -156,10 +167,10 @@ fn delivery(id: &str, state: &RunState, step: &str, attempt: u32) -> Option<(Str
                 input: input(unit).unwrap_or_default().as_str().to_owned().into(),
                 parent: Some(parent),
                 key_seed: unit.idempotency_key.as_ref().map(|own| key::child_key_seed(own, attempt)),
-                ancestor_permits: Vec::new(),
                 priority: head.priority.map(u32::from),
                 fairness_key: head.fairness_key.clone(),
                 traceparent: head.traceparent.clone(),
+                ..StartChild::default()
             };
             Some((child.id.clone(), Body::Start(start)))
         }
@@ -171,7 +182,9 @@ fn input(unit: &Unit) -> Option<Payload> {
 }
 
 /// The in-flight children among these units, in start order.
-fn children<'r>(units: impl Iterator<Item = (&'r Key, &'r Unit)>) -> impl Iterator<Item = (&'r Key, &'r str)> {
+pub(crate) fn children<'r>(
+    units: impl Iterator<Item = (&'r Key, &'r Unit)>,
+) -> impl Iterator<Item = (&'r Key, &'r str)> {
     let child = |(key, unit): (&'r Key, &'r Unit)| match &unit.work {
         Some(Work::Child(child)) if unit.is_in_flight() => Some((unit.since, key, child.id.as_str())),
         _ => None,

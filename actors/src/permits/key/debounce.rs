@@ -15,7 +15,7 @@ impl OpenKey<'_> {
             let is_overtaken = created_ms < since_ms(&self.state.debounced);
             let loser = if is_overtaken { position } else { std::mem::replace(&mut self.state.debounced, position) };
             match self.replace(Role::Waiter, &loser, None)? {
-                Some(row) => self.respond(&row, Some(format!("replaced by a newer execution under {}", self.name()))),
+                Some(row) => self.respond(&row, Some(self.replaced_by(&row, &self.state.debounced)?)),
                 None => self.state.burst_since_ms = created_ms,
             }
         }

@@ -4,6 +4,7 @@ use std::ops::ControlFlow;
 
 use orbit_raft::disk::KeyRange;
 use orbit_wire::engine::PermitRow;
+use workflow::internal::working::LimitCancel;
 
 use super::{OpenKey, position, since_ms};
 use crate::error::Result;
@@ -34,8 +35,8 @@ impl OpenKey<'_> {
         self.state.oldest_unstarted_ms = others.first().map_or(u64::MAX, since_ms);
         for row in expired {
             self.replace(Role::Waiter, &position(row), None)?;
-            let reason = format!("waited for {} longer than its queue_timeout", self.name());
-            self.respond(row, Some(format!("{reason} of {}", duration_text(timeout_ms))));
+            let reason = LimitCancel::TimedOut { limit: &self.name(), queue_timeout: &duration_text(timeout_ms) };
+            self.respond(row, Some(reason.to_string()));
         }
         Ok(())
     }

@@ -107,7 +107,7 @@ impl Repeats {
     fn with_harms(context: &Context, run: &Run, affected: AffectedWork, definition: &LoadedDefinition) -> Result<Self> {
         let mut forecast = Forecast::new(run, fold_of(context, run)?, &affected, definition);
         let AffectedWork { mut children, mut revised, uncorrected: mut notes, .. } = affected;
-        if !revised.is_empty() && context.pause.precedes_restore(run.state().head.first_created_at_ms) {
+        if !revised.is_empty() && context.pause.may_repeat_lost_work(run.state().head.first_created_at_ms) {
             forecast.repeated.append(&mut revised);
             notes.push(format!("{} was restored from a backup; {RESTORED_FAILURE}", run.execution_id()));
         }

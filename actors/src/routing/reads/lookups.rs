@@ -25,6 +25,7 @@ pub(super) fn register(reads: &mut ReadRegistry) {
     reads.add::<GetWorker>();
     reads.add::<VerifyToken>();
     reads.add::<GetStartTime>();
+    reads.add::<GetCancelReason>();
     reads.add::<GetTrace>();
 }
 
@@ -65,6 +66,11 @@ impl ShardClient {
     /// The time until which the start of an execution is delayed. Call this after a linearizable read.
     pub(crate) async fn delayed_until(&self, id: &str) -> Result<Option<u64>> {
         self.read(GetStartTime { id: id.into() }).await
+    }
+
+    /// The reason for which a run was cancelled. Call this after a linearizable read.
+    pub(crate) async fn cancel_reason(&self, id: &str, run: u32) -> Result<Option<String>> {
+        self.read(GetCancelReason { id: id.into(), run }).await
     }
 
     /// The trace of a run, if it is exported.
@@ -165,6 +171,22 @@ impl ShardRead for GetStartTime {
 }
 
 #[derive(Serialize, Deserialize)]
+struct GetCancelReason {
+    id: String,
+    run: u32,
+}
+
+impl ShardRead for GetCancelReason {
+    const NAME: &'static str = "execution.cancel_reason";
+    type Output = Option<String>;
+
+    async fn run(&self, replica: &LocalReplica) -> Result<Self::Output> {
+        let lookup = || Ok(outline(replica.group(), &self.id, self.run).and_then(|state| state.base.head.cancel));
+        replica.read_immutable(lookup).await
+    }
+}
+
+#[derive(Serialize, Deserialize)]
 struct GetTrace {
     id: String,
     run: u32,
@@ -206,6 +228,7 @@ mod tests {
             "null",
         );
         assert_wire_form::<GetStartTime>("execution.start_time", r#"{"id": "x"}"#, "1");
+        assert_wire_form::<GetCancelReason>("execution.cancel_reason", r#"{"id": "x", "run": 1}"#, r#""why""#);
         let trace = format!("{:?}", [7; 16]);
         assert_wire_form::<GetTrace>("execution.trace", r#"{"id": "x", "run": 1, "created_at_ms": 2}"#, &trace);
     }

@@ -5,6 +5,7 @@ use orbit_actors::api::{ExecutionState, Summary};
 use orbit_actors::internal::{RecoveryReport, parent_message};
 use orbit_wire::api as pb;
 use serde::Serialize;
+use workflow::internal::working::replacement_in;
 
 use super::Service;
 use crate::auth::Right;
@@ -24,6 +25,10 @@ pub(super) struct FullState {
     trace_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     start_at_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cancel_reason: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    replaced_by: Option<String>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     warnings: Vec<String>,
     #[serde(skip_serializing_if = "Vec::is_empty", serialize_with = "transcode::serialize_list")]
@@ -38,7 +43,10 @@ impl FullState {
         let (engine, Summary { execution_id, run, .. }) = (service.engine(), &state.summary);
         let may_read = service.access().allows(Right::Read);
         let trace_id = if may_read { engine.find_trace_id(execution_id, *run).await? } else { None };
-        Ok(Self { start_at_ms: engine.delayed_until(&state).await?, trace_id, state, warnings, repeats, also_redriven })
+        let start_at_ms = engine.delayed_until(&state).await?;
+        let cancel_reason = if may_read { engine.cancel_reason(&state).await? } else { None };
+        let replaced_by = cancel_reason.as_deref().and_then(replacement_in).map(str::to_owned);
+        Ok(Self { state, trace_id, start_at_ms, cancel_reason, replaced_by, warnings, repeats, also_redriven })
     }
 }
 

@@ -69,6 +69,7 @@ async def _wait(rpc: Rpc, id: str, dedup_id: str, run: int, seq: int) -> bytes:
         if response.status == "replied":
             return response.reply
         if response.status == "unanswered":
-            raise SignalUnanswered(response.reason, error_code=response.error_code or None)
+            reason = ": ".join(filter(None, [response.reason, response.error_message]))
+            raise SignalUnanswered(reason, error_code=response.error_code or None)
         run, seq = response.run, response.seq
         await asyncio.sleep(0.1)  # A node that is shutting down responds without waiting.

@@ -145,7 +145,7 @@ impl Execution {
 
     /// Waits for the last run to end and returns its output, or [`Error::Execution`] if it did not complete.
     pub async fn result<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        let request = &WaitExecutionRequest { execution_id: self.id.clone(), timeout_ms: Some(WAIT_MS) };
+        let request = &WaitExecutionRequest { execution_id: self.id.clone(), timeout_ms: Some(WAIT_MS), follow: false };
         loop {
             let state: State = serde_json::from_slice(&rpc!(self.client, wait_execution, request.clone())?.state)?;
             match state.status.as_str() {

@@ -52,7 +52,7 @@ impl<T: DeserializeOwned + 'static> IntoFuture for SignalAndWait<T> {
             let response =
                 tokio::time::timeout(timeout, exchange).await.map_err(|_| Error::ReplyTimeout { dedup_id })??;
             if response.status == "unanswered" {
-                let reason = response.reason.unwrap_or_default();
+                let reason = Vec::from_iter(response.reason.into_iter().chain(response.error_message)).join(": ");
                 return Err(Error::SignalUnanswered { reason, error_code: response.error_code });
             }
             serde_json::from_slice::<T>(response.reply()).map_err(Error::Json)

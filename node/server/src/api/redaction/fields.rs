@@ -18,10 +18,11 @@ const VALUES: &str = "\
     definition_hash error_code execution_id execution_ids from_definition_hash from_step from_version hash id \
     idempotency_key interval jitter kind language limit max_delay max_failures more name next_attempt next_cursor \
     next_version oldest_execution_id omitted origin_execution_id outcome overlap owner_execution_id parent_attempt \
-    parent_execution_id parent_unit queue_timeout quiet_period rate redelivery reply_to revised_steps rules running \
-    schedule_id scheduled_at settled_by signal signal_seq signals state status step steps superseded_by task \
-    task_name timezone trace_id traceparent type unavailable_execution_ids uncertain_effects unconsumed_signals unit \
-    units version waiting_for warnings when_full within worker_id worker_session workflow";
+    parent_execution_id parent_unit queue_timeout quiet_period rate redelivery replaced_by reply_to revised_steps \
+    rules running schedule_id scheduled_at settled_by signal signal_seq signals state status step steps \
+    superseded_by task task_name timezone trace_id traceparent type unavailable_execution_ids \
+    uncertain_effects unconsumed_signals unit units version waiting_for warning warnings when_full within \
+    worker_id worker_session workflow";
 
 /// Fields with objects, alone or in a list, whose own fields are checked in turn.
 const OBJECTS: &str = "\

@@ -1,5 +1,7 @@
 //! Starting and finding executions, and reading their state.
 
+use std::collections::BTreeSet;
+
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{ExecutionState, StartExecution, Started, Summary};
@@ -7,6 +9,8 @@ use orbit_actors::internal::{Coverage, ExecutionQuery, ExplainedPage, GroupBy, R
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tokio::time::Instant;
+use workflow::internal::working::replacement_in;
 
 use super::runs::RunQuery;
 use crate::access::audit::Change;
@@ -144,7 +148,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
     registry.add_http(&SHOW, show_http).parameters(&["id", "run"]).returns(&[200], Json("State")).grpc(show_grpc);
     registry
         .add_http(&WAIT, wait_http)
-        .parameters(&["id", "timeout_ms"])
+        .parameters(&["id", "timeout_ms", "follow"])
         .returns(&[200], Json("State"))
         .grpc(wait_grpc);
 }
@@ -176,6 +180,10 @@ async fn state_after(service: &Service, started: &Started, wait_ms: Option<u64>)
         state = access.while_connected(state) => state.ok(),
         _ = access.revoked() => None,
     }
+}
+
+fn start_warning(service: &Service, request: &StartExecution) -> Option<String> {
+    service.engine().start_warning(request.execution_id.as_ref()?)
 }
 
 pub(super) fn check_start(service: &Service, request: &StartExecution) -> Result<()> {
@@ -217,6 +225,8 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
         started: Started,
         #[serde(skip_serializing_if = "Option::is_none")]
         state: Option<FullState>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        warning: Option<String>,
     }
     let Empty {} = call.query()?;
     let body: Body = call.json().await?;
@@ -230,9 +240,14 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
         traceparent: service.access().traceparent.clone(),
     };
     let time = start_time(body.start_at_ms.map(|ms| ms.0), body.start_after_ms.map(|ms| ms.0))?;
+    let warning = start_warning(&service, &request);
     let started = start_at(&service, request, time, body.wait_ms.is_some()).await?;
+    let warning = warning.filter(|_| started.created);
     let state = state_after(&service, &started, body.wait_ms.map(|ms| ms.0)).await;
-    response::json(if started.created { StatusCode::CREATED } else { StatusCode::OK }, &Reply { started, state })
+    response::json(
+        if started.created { StatusCode::CREATED } else { StatusCode::OK },
+        &Reply { started, state, warning },
+    )
 }
 
 async fn start_grpc(service: Service, request: pb::StartExecutionRequest) -> Result<pb::StartExecutionResponse> {
@@ -246,10 +261,11 @@ async fn start_grpc(service: Service, request: pb::StartExecutionRequest) -> Res
         priority: request.priority.map(capped_priority),
         traceparent: service.access().traceparent.clone(),
     };
+    let warning = start_warning(&service, &request);
     let started = start_at(&service, request, time, wait_ms.is_some()).await?;
     let state = state_after(&service, &started, wait_ms).await.map(state::full_message).transpose()?;
     let Started { execution_id, run, created } = started;
-    Ok(pb::StartExecutionResponse { execution_id, run, created, state })
+    Ok(pb::StartExecutionResponse { execution_id, run, created, state, warning: warning.filter(|_| created) })
 }
 
 pub(crate) async fn list(service: &Service, mut query: ExecutionQuery, limit: Option<u64>) -> Result<ExplainedPage> {
@@ -387,16 +403,36 @@ pub(crate) async fn wait(service: &Service, id: &str, timeout_ms: Option<u64>) -
     })
 }
 
+/// Like [`wait`]. With `follows`, it goes on with the execution for which a limit has cancelled this one.
+async fn wait_for_last(service: &Service, id: &str, timeout_ms: Option<u64>, follows: bool) -> Result<ExecutionState> {
+    let until = Instant::now() + WAIT_MS.duration(timeout_ms);
+    let mut state = wait(service, id, timeout_ms).await?;
+    // Reused ids can form a cycle.
+    let mut seen = BTreeSet::from([id.to_owned()]);
+    while follows
+        && let Some(reason) = service.engine().cancel_reason(&state).await?
+        && let Some(next) = replacement_in(&reason).filter(|next| seen.insert((*next).to_owned()))
+    {
+        let left_ms = until.saturating_duration_since(Instant::now()).as_millis() as u64;
+        state = wait(service, next, Some(left_ms)).await?;
+    }
+    Ok(state)
+}
+
 async fn wait_http(service: Service, call: Call) -> Result<Response> {
     #[derive(Deserialize)]
     #[serde(deny_unknown_fields)]
     struct Query {
         timeout_ms: Option<Number>,
+        #[serde(default)]
+        follow: bool,
     }
-    let Query { timeout_ms } = call.query()?;
-    state::response(&service, wait(&service, call.path("id"), timeout_ms.map(|time| time.0)).await?).await
+    let Query { timeout_ms, follow } = call.query()?;
+    let state = wait_for_last(&service, call.path("id"), timeout_ms.map(|time| time.0), follow).await?;
+    state::response(&service, state).await
 }
 
 async fn wait_grpc(service: Service, request: pb::WaitExecutionRequest) -> Result<pb::ExecutionState> {
-    state::message(&service, wait(&service, &request.execution_id, request.timeout_ms).await?).await
+    let state = wait_for_last(&service, &request.execution_id, request.timeout_ms, request.follow).await?;
+    state::message(&service, state).await
 }

@@ -143,6 +143,13 @@ async fn signal_with_start_http(service: Service, call: Call) -> Result<Response
         fairness_key: Option<String>,
         priority: Option<Number>,
     }
+    #[derive(serde::Serialize)]
+    struct Reply {
+        #[serde(flatten)]
+        signalled: Signalled,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        warning: Option<String>,
+    }
     let Empty {} = call.query()?;
     let Body { workflow, version, input: Input(input), payload, dedup_id, fairness_key, priority } =
         call.json().await?;
@@ -156,7 +163,12 @@ async fn signal_with_start_http(service: Service, call: Call) -> Result<Response
         start: Some(start(&service, call.path("id"), settings)),
     };
     let signalled = signal(&service, request).await?;
-    response::json(if signalled.created == Some(true) { StatusCode::CREATED } else { StatusCode::OK }, &signalled)
+    let status = if signalled.created == Some(true) { StatusCode::CREATED } else { StatusCode::OK };
+    response::json(status, &Reply { warning: start_warning(&service, &signalled), signalled })
+}
+
+fn start_warning(service: &Service, signalled: &Signalled) -> Option<String> {
+    service.engine().start_warning(&signalled.execution_id).filter(|_| signalled.created == Some(true))
 }
 
 async fn signal_grpc(service: Service, request: pb::SignalExecutionRequest) -> Result<pb::SignalExecutionResponse> {
@@ -176,8 +188,10 @@ async fn signal_grpc(service: Service, request: pb::SignalExecutionRequest) -> R
         })
     };
     let request = grpc::within_budget(request, convert).await?;
-    let Signalled { execution_id, run, signal, accepted, seq, created } = signal(&service, request).await?;
-    Ok(pb::SignalExecutionResponse { execution_id, run, signal, accepted, seq, created })
+    let signalled = signal(&service, request).await?;
+    let warning = start_warning(&service, &signalled);
+    let Signalled { execution_id, run, signal, accepted, seq, created } = signalled;
+    Ok(pb::SignalExecutionResponse { execution_id, run, signal, accepted, seq, created, warning })
 }
 
 pub(crate) async fn query(service: &Service, id: &str, name: &str, wait_ms: Option<u64>) -> Result<QueryAnswer> {

@@ -13,8 +13,17 @@ const WAIT: Duration = Duration::from_secs(60);
 
 /// Waits until the execution has finished, and returns its state.
 pub(crate) async fn wait(client: &Client, id: &str) -> Result<Response, Error> {
+    repeat_until_finished(client, &wait_call(id)).await
+}
+
+/// Like [`wait`], for the last of the executions that have replaced this one under a limit.
+pub(crate) async fn wait_for_successor(client: &Client, id: &str) -> Result<Response, Error> {
+    repeat_until_finished(client, &wait_call(id).query("follow", Some(true))).await
+}
+
+async fn repeat_until_finished(client: &Client, call: &Call) -> Result<Response, Error> {
     loop {
-        let response = wait_once(client, id).await?;
+        let response = client.send(call).await?;
         if response.read::<State>()?.is_finished() {
             return Ok(response);
         }
@@ -23,8 +32,12 @@ pub(crate) async fn wait(client: &Client, id: &str) -> Result<Response, Error> {
 
 /// One long poll for the final state. The node follows the execution across runs.
 pub(crate) async fn wait_once(client: &Client, id: &str) -> Result<Response, Error> {
+    Ok(client.send(&wait_call(id)).await?)
+}
+
+fn wait_call(id: &str) -> Call {
     let call = Call::get(["v1", "executions", id, "wait"]).query("timeout_ms", Some(WAIT.as_millis()));
-    Ok(client.send(&call.within(WAIT + Duration::from_secs(15))).await?)
+    call.within(WAIT + Duration::from_secs(15))
 }
 
 /// Prints the final status and output.
@@ -48,6 +61,7 @@ pub(crate) fn require_completed(state: &State) -> Result<(), Error> {
         "" => format!(" with {}", error.code),
         message => format!(" with {}: {message}", error.code),
     });
+    let why = why.or_else(|| state.cancel_reason.as_ref().map(|reason| format!(" ({reason})")));
     let (id, status) = (state.execution_id.clone(), state.status.clone());
     Err(Error::NotCompleted { id, status, why: why.unwrap_or_default() })
 }

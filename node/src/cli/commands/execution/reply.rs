@@ -18,6 +18,8 @@ struct Outcome {
     status: String,
     reply: Option<Box<RawValue>>,
     reason: Option<String>,
+    error_message: Option<String>,
+    hint: Option<String>,
     run: u32,
     seq: u64,
 }
@@ -45,10 +47,12 @@ pub(super) async fn wait(
         }
         let reply = (outcome.status == "replied").then(|| outcome.reply.as_deref().map_or("null", RawValue::get));
         remote.show(&response, output, |output, _: Outcome| reply.into_iter().for_each(|json| output.data(json)))?;
-        return reply.map(drop).ok_or_else(|| {
+        let has_reply = reply.is_some();
+        return has_reply.then_some(()).ok_or_else(|| {
+            let details = outcome.error_message.or(outcome.hint).map(|text| format!(" ({text})")).unwrap_or_default();
             Error::NoReply(match &outcome.reason {
-                Some(reason) => format!("{reason}; check `orbit show {execution_id} --explain`"),
-                None => format!("there is no reply yet, but {advice}"),
+                Some(reason) => format!("{reason}{details}; check `orbit show {execution_id} --explain`"),
+                None => format!("there is no reply yet{details}, but {advice}"),
             })
         });
     }

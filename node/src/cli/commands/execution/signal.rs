@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use orbit_client::correlation::SignalReceipt;
-use orbit_client::responses::Signalled;
+use orbit_client::responses::{Signalled, StartWarning};
 use orbit_client::{Call, Client, Idempotency};
 use serde::Serialize;
 use workflow::value::Payload;
@@ -116,6 +116,9 @@ impl RemoteCommand for Signal {
                 );
             }
         };
+        if let Some(warning) = response.read::<StartWarning>()?.warning {
+            output.note(format_args!("warning: {warning}"));
+        }
         if let Some(timeout) = self.wait {
             return reply::wait((response.read()?, &dedup_id), timeout, &self.remote, client, output).await;
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use orbit_client::responses::{Started, State, Workflows};
+use orbit_client::responses::{StartWarning, Started, State, Workflows};
 use orbit_client::{self as client, Call, Client, Idempotency};
 use serde::Serialize;
 use workflow::value::Payload;
@@ -39,6 +39,9 @@ pub(crate) struct Start {
     /// Wait for the execution to finish; exit with code 1 unless it is COMPLETED.
     #[arg(long)]
     wait: bool,
+    /// If a limit replaces the execution with a newer one, wait for that one.
+    #[arg(long, requires = "wait")]
+    follow: bool,
     /// Print the id and nothing else.
     #[arg(short, long, conflicts_with = "output")]
     quiet: bool,
@@ -98,6 +101,10 @@ impl RemoteCommand for Start {
                 return Err(if self.input.is_none() { error.with_hint("INVALID_INPUT", hint) } else { error });
             }
         };
+        // A generated id cannot have run before.
+        if let Some(warning) = response.read::<StartWarning>()?.warning.filter(|_| self.id.is_some()) {
+            output.note(format_args!("warning: {warning}"));
+        }
         if !self.wait {
             return self
                 .remote
@@ -108,7 +115,10 @@ impl RemoteCommand for Start {
             output.line(self.describe(&started));
             output.flush();
         }
-        let response = follow::wait(client, &started.execution_id).await?;
+        let response = match self.follow {
+            true => follow::wait_for_successor(client, &started.execution_id).await?,
+            false => follow::wait(client, &started.execution_id).await?,
+        };
         let state: State = response.read()?;
         match self.remote.output {
             OutputFormat::Table if self.quiet => {}

@@ -735,6 +735,7 @@ type StartExecutionResponse struct {
 	Run           uint32                 `protobuf:"varint,2,opt,name=run,proto3" json:"run,omitempty"`
 	Created       bool                   `protobuf:"varint,3,opt,name=created,proto3" json:"created,omitempty"`
 	State         *ExecutionState        `protobuf:"bytes,4,opt,name=state,proto3,oneof" json:"state,omitempty"`
+	Warning       *string                `protobuf:"bytes,5,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -795,6 +796,13 @@ func (x *StartExecutionResponse) GetState() *ExecutionState {
 		return x.State
 	}
 	return nil
+}
+
+func (x *StartExecutionResponse) GetWarning() string {
+	if x != nil && x.Warning != nil {
+		return *x.Warning
+	}
+	return ""
 }
 
 type ListExecutionsRequest struct {
@@ -1605,6 +1613,7 @@ type WaitExecutionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
 	TimeoutMs     *uint64                `protobuf:"varint,2,opt,name=timeout_ms,json=timeoutMs,proto3,oneof" json:"timeout_ms,omitempty"`
+	Follow        bool                   `protobuf:"varint,3,opt,name=follow,proto3" json:"follow,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1651,6 +1660,13 @@ func (x *WaitExecutionRequest) GetTimeoutMs() uint64 {
 		return *x.TimeoutMs
 	}
 	return 0
+}
+
+func (x *WaitExecutionRequest) GetFollow() bool {
+	if x != nil {
+		return x.Follow
+	}
+	return false
 }
 
 type CancelExecutionRequest struct {
@@ -1873,6 +1889,7 @@ type SignalExecutionResponse struct {
 	Accepted      bool                   `protobuf:"varint,4,opt,name=accepted,proto3" json:"accepted,omitempty"`
 	Seq           uint64                 `protobuf:"varint,5,opt,name=seq,proto3" json:"seq,omitempty"`
 	Created       *bool                  `protobuf:"varint,6,opt,name=created,proto3,oneof" json:"created,omitempty"`
+	Warning       *string                `protobuf:"bytes,7,opt,name=warning,proto3,oneof" json:"warning,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1947,6 +1964,13 @@ func (x *SignalExecutionResponse) GetCreated() bool {
 		return *x.Created
 	}
 	return false
+}
+
+func (x *SignalExecutionResponse) GetWarning() string {
+	if x != nil && x.Warning != nil {
+		return *x.Warning
+	}
+	return ""
 }
 
 type WaitReplyRequest struct {
@@ -2033,6 +2057,8 @@ type WaitReplyResponse struct {
 	ErrorCode     *string                `protobuf:"bytes,4,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
 	Run           uint32                 `protobuf:"varint,5,opt,name=run,proto3" json:"run,omitempty"`
 	Seq           uint64                 `protobuf:"varint,6,opt,name=seq,proto3" json:"seq,omitempty"`
+	ErrorMessage  *string                `protobuf:"bytes,7,opt,name=error_message,json=errorMessage,proto3,oneof" json:"error_message,omitempty"`
+	Hint          *string                `protobuf:"bytes,8,opt,name=hint,proto3,oneof" json:"hint,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2107,6 +2133,20 @@ func (x *WaitReplyResponse) GetSeq() uint64 {
 		return x.Seq
 	}
 	return 0
+}
+
+func (x *WaitReplyResponse) GetErrorMessage() string {
+	if x != nil && x.ErrorMessage != nil {
+		return *x.ErrorMessage
+	}
+	return ""
+}
+
+func (x *WaitReplyResponse) GetHint() string {
+	if x != nil && x.Hint != nil {
+		return *x.Hint
+	}
+	return ""
 }
 
 type QueryExecutionRequest struct {
@@ -17626,13 +17666,16 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\f_start_at_msB\x11\n" +
 	"\x0f_start_after_msB\n" +
 	"\n" +
-	"\b_wait_ms\"\xaa\x01\n" +
+	"\b_wait_ms\"\xd5\x01\n" +
 	"\x16StartExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x18\n" +
 	"\acreated\x18\x03 \x01(\bR\acreated\x127\n" +
-	"\x05state\x18\x04 \x01(\v2\x1c.orbit.api.v1.ExecutionStateH\x00R\x05state\x88\x01\x01B\b\n" +
-	"\x06_state\"\xc8\x06\n" +
+	"\x05state\x18\x04 \x01(\v2\x1c.orbit.api.v1.ExecutionStateH\x00R\x05state\x88\x01\x01\x12\x1d\n" +
+	"\awarning\x18\x05 \x01(\tH\x01R\awarning\x88\x01\x01B\b\n" +
+	"\x06_stateB\n" +
+	"\n" +
+	"\b_warning\"\xc8\x06\n" +
 	"\x15ListExecutionsRequest\x12\x1b\n" +
 	"\x06status\x18\x01 \x01(\tH\x00R\x06status\x88\x01\x01\x12\x1f\n" +
 	"\bworkflow\x18\x02 \x01(\tH\x01R\bworkflow\x88\x01\x01\x12\x19\n" +
@@ -17741,11 +17784,12 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x06events\x18\x03 \x03(\fR\x06events\x12\x17\n" +
 	"\x04next\x18\x04 \x01(\x04H\x00R\x04next\x88\x01\x01\x12:\n" +
 	"\vannotations\x18\x05 \x03(\v2\x18.orbit.api.v1.AnnotationR\vannotationsB\a\n" +
-	"\x05_next\"l\n" +
+	"\x05_next\"\x84\x01\n" +
 	"\x14WaitExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\"\n" +
 	"\n" +
-	"timeout_ms\x18\x02 \x01(\x04H\x00R\ttimeoutMs\x88\x01\x01B\r\n" +
+	"timeout_ms\x18\x02 \x01(\x04H\x00R\ttimeoutMs\x88\x01\x01\x12\x16\n" +
+	"\x06follow\x18\x03 \x01(\bR\x06followB\r\n" +
 	"\v_timeout_ms\"i\n" +
 	"\x16CancelExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x16\n" +
@@ -17767,16 +17811,19 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\n" +
 	"\b_versionB\x0f\n" +
 	"\r_fairness_keyB\v\n" +
-	"\t_priority\"\xbf\x01\n" +
+	"\t_priority\"\xea\x01\n" +
 	"\x17SignalExecutionResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x16\n" +
 	"\x06signal\x18\x03 \x01(\tR\x06signal\x12\x1a\n" +
 	"\baccepted\x18\x04 \x01(\bR\baccepted\x12\x10\n" +
 	"\x03seq\x18\x05 \x01(\x04R\x03seq\x12\x1d\n" +
-	"\acreated\x18\x06 \x01(\bH\x00R\acreated\x88\x01\x01B\n" +
+	"\acreated\x18\x06 \x01(\bH\x00R\acreated\x88\x01\x01\x12\x1d\n" +
+	"\awarning\x18\a \x01(\tH\x01R\awarning\x88\x01\x01B\n" +
 	"\n" +
-	"\b_created\"\xb0\x01\n" +
+	"\b_createdB\n" +
+	"\n" +
+	"\b_warning\"\xb0\x01\n" +
 	"\x10WaitReplyRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
 	"\x03run\x18\x02 \x01(\rR\x03run\x12\x10\n" +
@@ -17785,7 +17832,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\await_ms\x18\x05 \x01(\x04H\x01R\x06waitMs\x88\x01\x01B\v\n" +
 	"\t_dedup_idB\n" +
 	"\n" +
-	"\b_wait_ms\"\xcf\x01\n" +
+	"\b_wait_ms\"\xad\x02\n" +
 	"\x11WaitReplyResponse\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\tR\x06status\x12\x19\n" +
 	"\x05reply\x18\x02 \x01(\fH\x00R\x05reply\x88\x01\x01\x12\x1b\n" +
@@ -17793,10 +17840,14 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\n" +
 	"error_code\x18\x04 \x01(\tH\x02R\terrorCode\x88\x01\x01\x12\x10\n" +
 	"\x03run\x18\x05 \x01(\rR\x03run\x12\x10\n" +
-	"\x03seq\x18\x06 \x01(\x04R\x03seqB\b\n" +
+	"\x03seq\x18\x06 \x01(\x04R\x03seq\x12(\n" +
+	"\rerror_message\x18\a \x01(\tH\x03R\ferrorMessage\x88\x01\x01\x12\x17\n" +
+	"\x04hint\x18\b \x01(\tH\x04R\x04hint\x88\x01\x01B\b\n" +
 	"\x06_replyB\t\n" +
 	"\a_reasonB\r\n" +
-	"\v_error_code\"\xb3\x01\n" +
+	"\v_error_codeB\x10\n" +
+	"\x0e_error_messageB\a\n" +
+	"\x05_hint\"\xb3\x01\n" +
 	"\x15QueryExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x14\n" +
 	"\x05query\x18\x02 \x01(\tR\x05query\x12\x1c\n" +

@@ -128,16 +128,18 @@ class StartExecutionRequest(_message.Message):
     def __init__(self, workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., execution_id: _Optional[str] = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ..., start_at_ms: _Optional[int] = ..., start_after_ms: _Optional[int] = ..., wait_ms: _Optional[int] = ...) -> None: ...
 
 class StartExecutionResponse(_message.Message):
-    __slots__ = ("execution_id", "run", "created", "state")
+    __slots__ = ("execution_id", "run", "created", "state", "warning")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
     CREATED_FIELD_NUMBER: _ClassVar[int]
     STATE_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     run: int
     created: bool
     state: ExecutionState
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., created: bool = ..., state: _Optional[_Union[ExecutionState, _Mapping]] = ...) -> None: ...
+    warning: str
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., created: bool = ..., state: _Optional[_Union[ExecutionState, _Mapping]] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class ListExecutionsRequest(_message.Message):
     __slots__ = ("status", "workflow", "limit", "cursor", "version", "since_ms", "until_ms", "attention", "attributes", "statuses", "schedule", "problem", "error_code", "parent", "id_prefix", "oldest_first", "explain", "partial")
@@ -302,12 +304,14 @@ class GetHistoryResponse(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., events: _Optional[_Iterable[bytes]] = ..., next: _Optional[int] = ..., annotations: _Optional[_Iterable[_Union[Annotation, _Mapping]]] = ...) -> None: ...
 
 class WaitExecutionRequest(_message.Message):
-    __slots__ = ("execution_id", "timeout_ms")
+    __slots__ = ("execution_id", "timeout_ms", "follow")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     TIMEOUT_MS_FIELD_NUMBER: _ClassVar[int]
+    FOLLOW_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     timeout_ms: int
-    def __init__(self, execution_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ...) -> None: ...
+    follow: bool
+    def __init__(self, execution_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., follow: bool = ...) -> None: ...
 
 class CancelExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "reason", "force")
@@ -348,20 +352,22 @@ class SignalStart(_message.Message):
     def __init__(self, workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ...) -> None: ...
 
 class SignalExecutionResponse(_message.Message):
-    __slots__ = ("execution_id", "run", "signal", "accepted", "seq", "created")
+    __slots__ = ("execution_id", "run", "signal", "accepted", "seq", "created", "warning")
     EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
     SIGNAL_FIELD_NUMBER: _ClassVar[int]
     ACCEPTED_FIELD_NUMBER: _ClassVar[int]
     SEQ_FIELD_NUMBER: _ClassVar[int]
     CREATED_FIELD_NUMBER: _ClassVar[int]
+    WARNING_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     run: int
     signal: str
     accepted: bool
     seq: int
     created: bool
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., signal: _Optional[str] = ..., accepted: bool = ..., seq: _Optional[int] = ..., created: bool = ...) -> None: ...
+    warning: str
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., signal: _Optional[str] = ..., accepted: bool = ..., seq: _Optional[int] = ..., created: bool = ..., warning: _Optional[str] = ...) -> None: ...
 
 class WaitReplyRequest(_message.Message):
     __slots__ = ("execution_id", "run", "seq", "dedup_id", "wait_ms")
@@ -378,20 +384,24 @@ class WaitReplyRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., seq: _Optional[int] = ..., dedup_id: _Optional[str] = ..., wait_ms: _Optional[int] = ...) -> None: ...
 
 class WaitReplyResponse(_message.Message):
-    __slots__ = ("status", "reply", "reason", "error_code", "run", "seq")
+    __slots__ = ("status", "reply", "reason", "error_code", "run", "seq", "error_message", "hint")
     STATUS_FIELD_NUMBER: _ClassVar[int]
     REPLY_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
     RUN_FIELD_NUMBER: _ClassVar[int]
     SEQ_FIELD_NUMBER: _ClassVar[int]
+    ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    HINT_FIELD_NUMBER: _ClassVar[int]
     status: str
     reply: bytes
     reason: str
     error_code: str
     run: int
     seq: int
-    def __init__(self, status: _Optional[str] = ..., reply: _Optional[bytes] = ..., reason: _Optional[str] = ..., error_code: _Optional[str] = ..., run: _Optional[int] = ..., seq: _Optional[int] = ...) -> None: ...
+    error_message: str
+    hint: str
+    def __init__(self, status: _Optional[str] = ..., reply: _Optional[bytes] = ..., reason: _Optional[str] = ..., error_code: _Optional[str] = ..., run: _Optional[int] = ..., seq: _Optional[int] = ..., error_message: _Optional[str] = ..., hint: _Optional[str] = ...) -> None: ...
 
 class QueryExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "query", "wait_ms", "changed_from")

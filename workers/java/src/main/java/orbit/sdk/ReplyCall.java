@@ -33,7 +33,8 @@ record ReplyCall(Client client, Orbit.SignalExecutionRequest signal, Deadline de
                 return response.getReply();
             }
             if (response.getStatus().equals("unanswered")) {
-                throw new SignalUnansweredException(response.getReason(), response.getErrorCode());
+                String details = response.hasErrorMessage() ? ": " + response.getErrorMessage() : "";
+                throw new SignalUnansweredException(response.getReason() + details, response.getErrorCode());
             }
             request.setRun(response.getRun()).setSeq(response.getSeq());
             // A node that is shutting down responds immediately.

@@ -1,0 +1,67 @@
+//! The keys of an execution that starts again after its deletion.
+
+use super::*;
+
+const SAGA: &str = "steps:
+  - {id: fee, task: t}
+  - {id: charge, task: t, after: [fee], compensate: {task: t}}
+  - {id: ship, task: t, after: [charge]}";
+
+fn key(task: Value) -> String {
+    task["idempotency_key"].as_str().unwrap().to_owned()
+}
+
+/// Returns the keys of the charge and the refund.
+fn charge_and_refund(shop: &Shop) -> [String; 2] {
+    let charge = key(shop.succeed("charge"));
+    shop.fail("ship");
+    [charge, key(shop.succeed("compensate:charge"))]
+}
+
+#[test]
+fn backfill_of_a_deleted_occurrence_renews_only_the_refunded_keys() {
+    let in_child = document("parent", &format!("steps: [{{id: order, {}}}]", calls("order")));
+    for workflow in ["order", "parent"] {
+        let shop = Shop::new(&[&document("order", SAGA), &in_child]);
+        shop.post("schedules", json!({"schedule_id": "s", "workflow": workflow, "cron": "0 0 29 2 *"}));
+        let (mut fees, mut refunded) = (Vec::new(), Vec::new());
+        for _ in 0..3 {
+            let period = json!({"from": "2020-01-01T00:00:00Z", "to": "2021-01-01T00:00:00Z"});
+            assert_says(&shop.post("schedules/s/backfill", period)["warnings"], "deleted over 400 days ago");
+            let fee = shop.succeed("fee");
+            let id = fee["execution_id"].as_str().unwrap().to_owned();
+            fees.push(key(fee));
+            refunded.extend(charge_and_refund(&shop));
+            let top = id.trim_end_matches(".order");
+            shop.ends(top, "FAILED");
+            shop.verify();
+            for id in std::collections::BTreeSet::from([top, &id]) {
+                shop.run(&format!("delete {id}"));
+            }
+        }
+        assert!(fees.iter().all(|key| *key == fees[0]), "{workflow}: {fees:?}");
+        assert_eq!(std::collections::BTreeSet::from_iter(&refunded).len(), 6, "{workflow}: {refunded:?}");
+        shop.verify();
+    }
+}
+
+#[test]
+fn deleted_execution_with_stable_keys_starts_again_only_if_nothing_stands() {
+    let saga = SAGA.replace("  - {id: fee, task: t}\n", "").replace("after: [fee], ", "");
+    let shop = Shop::new(&[&document("order", &format!("stable_keys: true\n{saga}"))]);
+    shop.start("order", "o");
+    let [refunded, _] = charge_and_refund(&shop);
+    shop.ends("o", "FAILED");
+    shop.run("delete o");
+
+    shop.start("order", "o");
+    assert_ne!(key(shop.succeed("charge")), refunded);
+    shop.succeed("ship");
+    shop.ends("o", "COMPLETED");
+    shop.verify();
+    shop.run("delete o");
+    let start = |input| shop.send("executions", json!({"workflow": "order", "execution_id": "o", "input": input}));
+    assert_eq!(start(json!({})).code(), "EXECUTION_EXISTS");
+    assert_eq!(start(json!({"another": "order"})).status, 201);
+    shop.verify();
+}
