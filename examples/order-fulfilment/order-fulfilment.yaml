@@ -2,6 +2,7 @@
 # for good, or somebody cancels, what was done is undone in reverse; what may have been done is undone first.
 name: order-fulfilment
 version: 1.0.0
+stable_keys: true
 description: Reserve, charge, ship and confirm, or undo what was done
 timeout: 24h
 input:

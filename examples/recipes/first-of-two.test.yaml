@@ -1,5 +1,5 @@
 - name: the bike accepts first and the van is called off
-  harmless: [labels.print, tie]
+  harmless: [labels.print]
   input: {parcel: p-1}
   mocks:
     couriers.bike: {after: 2s, output: {courier: bob}}
@@ -47,4 +47,4 @@
     couriers.van: {after: 9s, output: {courier: vera}}
   pause: 1s
   resume: 1m
-  expect: {status: completed, output: {courier: bob}, inputs: {couriers.call_off: [{parcel: p-1, courier: vera}]}}
+  expect: {status: completed, output: {courier: bob}, includes: ["StepSucceeded compensate:found.van"]}

@@ -1,5 +1,6 @@
 name: find-courier
 version: 1.0.0
+stable_keys: true
 input:
   type: object
   required: [parcel]
@@ -27,11 +28,6 @@ steps:
       - id: nobody
         when: "steps.bike.status == 'failed' && steps.van.status == 'failed'"
         fail: {code: NO_COURIER, message: "${steps.bike.error.code}, ${steps.van.error.code}"}
-    result: "${[steps.bike.output, steps.van.output].filter(o, o != null)}"
-  - id: tie
-    when: "size(steps.found.output) == 2"
-    task: couriers.call_off
-    input: {parcel: "${input.parcel}", courier: "${steps.found.output[1].courier}"}
-    on_failure: suspend
-  - {id: label, after: [tie], task: labels.print, input: {courier: "${steps.found.output[0].courier}"}}
-result: "${steps.found.output[0]}"
+    result: "${steps.bike.status == 'succeeded' ? steps.bike.output : steps.van.output}"
+  - {id: label, task: labels.print, input: {courier: "${steps.found.output.courier}"}}
+result: "${steps.found.output}"

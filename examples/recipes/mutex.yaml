@@ -1,5 +1,6 @@
 name: mill-job
 version: 1.0.0
+stable_keys: true
 timeout: 1h
 cancel_grace: 30m
 input:

@@ -1,5 +1,6 @@
 name: payout
 version: 1.0.0
+stable_keys: true
 input:
   type: object
   required: [merchant, cents]

@@ -1,5 +1,6 @@
 name: transcode-video
 version: 1.0.0
+stable_keys: true
 input:
   type: object
   required: [video]

@@ -1,5 +1,6 @@
 name: book-conference
 version: 1.0.0
+stable_keys: true
 input:
   type: object
   required: [day, guests]

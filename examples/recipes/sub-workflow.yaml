@@ -1,5 +1,6 @@
 name: order
 version: 1.0.0
+stable_keys: true
 input:
   type: object
   required: [order, deliveries]
@@ -32,6 +33,7 @@ result: {tracking: "${steps.deliver.output.map(d, d.tracking)}"}
 ---
 name: delivery
 version: 1.0.0
+stable_keys: true
 input:
   type: object
   required: [order, warehouse, items]

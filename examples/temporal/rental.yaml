@@ -1,5 +1,6 @@
 name: rental-document
 version: 1.0.0
+stable_keys: true
 input: {type: string}
 tasks:
   deposits.hold: {version: 1.0.0}
