@@ -1,5 +1,6 @@
 name: subscription
 version: 1.0.0
+stable_keys: true
 input:
   type: object
   required: [price_cents]

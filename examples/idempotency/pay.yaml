@@ -1,5 +1,6 @@
 name: pay
 version: 1.0.0
+stable_keys: true
 tasks:
   bank.charge: {version: 1.0.0}
   bank.refund: {version: 1.0.0}
