@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use orbit_actors::api::{Redrive, Registered, StartExecution};
+use orbit_actors::api::{Redrive, Registered, SendSignal, StartExecution};
 use orbit_wire::api::MigrateExecutionRequest;
 
 use crate::support::nodes::Cluster;
-use crate::support::{Node, begin, complete, deploy, end, poll, register, settings, start};
+use crate::support::{Node, begin, complete, deploy, end, json, poll, register, settings, start};
 
 /// The sleeps of `naps` are a backlog, which makes the later timers late. Some of the `parcels` share an outbox slot.
 const WORKFLOWS: &str = "
@@ -86,6 +86,14 @@ steps: [{id: carrier, deadline: 3s, workflow: {name: carrier, version: 1.0.0}}]
 name: lenient
 version: 2.0.0
 steps: [{id: carrier, workflow: {name: carrier, version: 1.0.0}}]
+---
+name: draining
+version: 1.0.0
+timeout: 3s
+signals: {go: {}}
+handlers: {event: {go: [{id: slow, workflow: {name: slow, version: 1.0.0}}]}}
+done_when: steps.rest.status == 'succeeded'
+steps: [{id: rest, sleep: 1s}, {id: long, sleep: 1h}]
 ---
 name: late
 version: 1.0.0
@@ -195,6 +203,21 @@ async fn descendant_goes_on_once_a_migration_has_removed_the_deadline() {
     complete(node, &poll(node, &worker).await, "{}").await;
     assert_eq!(end(node, "order.carrier").await, "COMPLETED");
     node.resume("order").await.unwrap();
+    assert_eq!(end(node, "order").await, "COMPLETED");
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn child_of_a_handler_goes_on_once_its_parent_has_closed_in_time() {
+    let cluster = cluster().await;
+    let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+    begin(node, start("draining", "order", "{}")).await;
+    let (execution_id, signal) = ("order".to_owned(), "go".to_owned());
+    node.signal(SendSignal { execution_id, signal, payload: json("{}"), dedup_id: None, start: None }).await.unwrap();
+    let pack = poll(node, &worker).await;
+    tokio::time::sleep(Duration::from_secs(4)).await;
+    complete(node, &pack, "{}").await;
+    complete(node, &poll(node, &worker).await, "{}").await;
     assert_eq!(end(node, "order").await, "COMPLETED");
     cluster.end().await;
 }

@@ -57,9 +57,11 @@ uiTest("the dialog waits for a slow reply, and the history and the step name its
 uiTest("the dialog says why there is no reply", async (tab) => {
   await startChat("mute");
   await ask(tab, "mute");
-  await client.post("tasks/fail", { token: await takeTask(client, "mute"), error_code: "NO_MODEL", retryable: false });
+  const failure = { error_code: "NO_MODEL", error_message: MARKUP, retryable: false };
+  await client.post("tasks/fail", { token: await takeTask(client, "mute"), ...failure });
   await tab.sees("got no reply", tab.dialog);
   await tab.sees("NO_MODEL", tab.dialog);
+  await tab.sees(MARKUP, tab.dialog);
 });
 
 uiTest("a function replies", async (tab) => {

@@ -23,6 +23,10 @@ use crate::context::Context;
 use crate::error::{Code, Error, Result};
 use crate::storage::table;
 
+fn is_permanent(error: &Error) -> bool {
+    matches!(error.code, Code::InvalidInput | Code::PayloadTooLarge | Code::ExecutionExists)
+}
+
 impl ExecutionActorState {
     /// Starts a child at most once, and never replaces another execution.
     pub(super) fn start_child(
@@ -55,7 +59,7 @@ impl ExecutionActorState {
             None if stop_reason.is_some() => stop_reason.map(|reason| reason.start_error()),
             Some(_) => Some(Error::new(Code::ExecutionExists, "it is there already, and no child of this unit")),
             None => match self.begin_child(parent.clone(), start, trace, commit) {
-                Err(error) if matches!(error.code, Code::InvalidInput | Code::PayloadTooLarge) => Some(error),
+                Err(error) if is_permanent(&error) => Some(error),
                 outcome => return outcome,
             },
         };

@@ -15,7 +15,7 @@ use orbit_wire::engine::{Deadline, Message, SetDeadline};
 use workflow::command::{Pause, Resume};
 use workflow::internal::CollectTree;
 use workflow::internal::working::{Event, Recorded, is_forward, not_sent};
-use workflow::key::{DEADLINE, Key, ROOT};
+use workflow::key::{self, DEADLINE, Key, ROOT};
 
 use super::commit_batch::CommitBatch;
 use super::loaded::LoadedRun;
@@ -87,7 +87,12 @@ impl LoadedRun {
             return Vec::new();
         }
         let units = state.units.unresolved_under(scope).filter(|(_, unit)| unit.since < before);
-        let children = outbox::children(units).filter(|(key, _)| state.outermost_closing(key).is_none());
+        // A run that closes without a failure lets its event handlers finish.
+        let is_draining = state.closing(ROOT).is_some_and(|it| !it.reason.is_bad());
+        let may_go_on = |key: &Key| {
+            key::chain(key).all(|at| state.closing(at).is_none() || at == ROOT && is_draining && key::is_handler(key))
+        };
+        let children = outbox::children(units).filter(|(key, _)| may_go_on(key));
         let message = |(key, child): (&Key, &str)| {
             let body =
                 Body::SetDeadline(SetDeadline { step: key.to_string(), deadline: self.deadline_of(context, key) });

@@ -34,8 +34,8 @@ impl ExecutionActorState {
         let tombstone = self.context.group.read(|reader| tombstones::read(reader, &self.id, seed))?;
         if tombstone.refuses_start {
             let message = format!(
-                "execution {} has run with this input and was deleted, but its work may still be in effect; to do that \
-                 work again, choose another id",
+                "execution {} has run and was deleted, but its work may still be in effect; to do that work again, \
+                 start it with another id",
                 self.id
             );
             return Err(Error::new(Code::ExecutionExists, message));
@@ -51,7 +51,8 @@ impl ExecutionActorState {
         let Some(seed) = loaded.run.key_seed() else { return Ok(Vec::new()) };
         let mut tombstone = Tombstone::default();
         if older.is_none() {
-            tombstone = self.tombstone_of(&loaded.run, loaded.notes.successor.is_some())?;
+            let was_rerun = loaded.notes.successor.is_some() || loaded.notes.released_reruns > 0;
+            tombstone = self.tombstone_of(&loaded.run, was_rerun)?;
             // The earlier tombstones expire first.
             tombstone.retired_keys.extend(loaded.run.retired_keys());
         }
@@ -60,18 +61,16 @@ impl ExecutionActorState {
         for number in earlier.rev().filter(|_| !loaded.run.is_started_by_client()) {
             let run = self.read_older_run(number)?.filter(|_| tombstone.retired_keys.len() < KEYS_MAX);
             let Some(run) = run else { break };
-            tombstone.merge(self.tombstone_of(&run.with_key_seed(Some(seed)), false)?);
+            let run = run.with_key_seed(Some(seed)).with_retired_keys(loaded.run.retired_keys().clone());
+            tombstone.merge(self.tombstone_of(&run, false)?);
         }
         Ok(tombstones::writes((&self.id, seed), older.unwrap_or(loaded.number), tombstone, self.context.group.now_ms()))
     }
 
-    fn tombstone_of(&self, run: &Run, has_successor: bool) -> Result<Tombstone> {
-        if !run.may_leave_tombstone() {
-            return Ok(Tombstone::default());
-        }
+    fn tombstone_of(&self, run: &Run, was_rerun: bool) -> Result<Tombstone> {
         let head = &run.state().head;
         let fold =
             self.context.group.read(|reader| ledger::fold(reader, (&self.id, head.run), head.seq, &mut |_| {}))?;
-        Ok(run.tombstone(&run.ledger(fold, None), has_successor))
+        Ok(run.tombstone(&run.ledger(fold, None), was_rerun))
     }
 }

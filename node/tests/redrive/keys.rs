@@ -65,3 +65,64 @@ fn deleted_execution_with_stable_keys_starts_again_only_if_nothing_stands() {
     assert_eq!(start(json!({"another": "order"})).status, 201);
     shop.verify();
 }
+
+/// Backfills one occurrence of `order`, lets `run` end it, deletes it, and expects the next backfill to be refused.
+fn assert_not_repeated(body: &str, run: impl Fn(&Shop, &str)) {
+    const ID: &str = "s:2020-02-29T00:00:00Z";
+    let shop = Shop::new(&[&document("order", body)]);
+    shop.post("schedules", json!({"schedule_id": "s", "workflow": "order", "cron": "0 0 29 2 *"}));
+    let period = json!({"from": "2020-01-01T00:00:00Z", "to": "2021-01-01T00:00:00Z"});
+    shop.post("schedules/s/backfill", period.clone());
+    run(&shop, ID);
+    shop.run(&format!("delete {ID}"));
+    shop.post("schedules/s/backfill", period);
+    eventually("a refusal", || shop.get("schedules/s").to_string().contains("may still be in effect").then_some(()));
+    shop.verify();
+}
+
+#[test]
+fn occurrence_that_paid_in_a_later_attempt_is_not_repeated() {
+    let steps = "[{id: charge, task: t, compensate: {task: t}}, {id: ship, task: t, after: [charge]}]";
+    let block = format!("steps: [{{id: b, retry: {{max_attempts: 2, initial_delay: 1ms}}, steps: {steps}}}]");
+    assert_not_repeated(&block, |shop, id| {
+        shop.succeed("b#1.charge");
+        let ship = shop.take("b#1.ship");
+        shop.post("tasks/fail", json!({"token": ship["token"], "error_code": "BUSY"}));
+        ["compensate:b#1.charge", "b#2.charge", "b#2.ship"].iter().for_each(|unit| drop(shop.succeed(unit)));
+        shop.ends(id, "COMPLETED");
+    });
+}
+
+#[test]
+fn occurrence_that_paid_after_a_correction_is_not_repeated() {
+    assert_not_repeated("steps: [{id: charge, task: t, input: {card: old}}]", |shop, id| {
+        shop.fail("charge");
+        shop.ends(id, "FAILED");
+        shop.run(&format!(r#"redrive {id} --step charge --input {{"card":"new"}}"#));
+        shop.succeed("charge");
+        shop.ends(id, "COMPLETED");
+    });
+}
+
+#[test]
+fn occurrence_that_was_rerun_is_not_repeated() {
+    assert_not_repeated(SAGA, |shop, id| {
+        shop.succeed("fee");
+        charge_and_refund(shop);
+        shop.ends(id, "FAILED");
+        shop.run(&format!("rerun {id} --from charge --id again"));
+        charge_and_refund(shop);
+        shop.ends("again", "FAILED");
+        shop.run("delete again");
+    });
+}
+
+#[test]
+fn occurrence_that_was_settled_by_hand_is_not_repeated() {
+    assert_not_repeated(SAGA, |shop, id| {
+        ["fee", "charge"].iter().for_each(|unit| drop(shop.succeed(unit)));
+        ["ship", "compensate:charge"].iter().for_each(|unit| drop(shop.fail(unit)));
+        shop.ends(id, "FAILED");
+        shop.run(&format!("settle {id} --reason refunded"));
+    });
+}

@@ -59,6 +59,12 @@ fn wait_follows_the_execution_that_a_limit_prefers() {
         let command = |flag| shop.node.client(&format!("start sync --id a --wait {flag}")).output().unwrap().stderr;
         assert_says(String::from_utf8(command("")).unwrap(), "its successor is b");
         assert_says(String::from_utf8(command("--follow")).unwrap(), "c ended as CANCELLED (enough)");
+
+        shop.run("delete c");
+        // An id that is reused within the permitted clock skew cannot be told from the successor.
+        std::thread::sleep(std::time::Duration::from_millis(1_001));
+        shop.start("sync", "c");
+        assert_eq!(shop.get("executions/a/wait?follow=true&timeout_ms=0")["execution_id"], "b");
     }
 }
 

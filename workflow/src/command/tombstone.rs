@@ -9,8 +9,8 @@ use super::run::Run;
 use crate::decide::creation::accept_input;
 use crate::decide::facts::NEWEST_RULES;
 use crate::definition::extras::LoadedDefinition;
-use crate::key;
-use crate::ledger::{EffectRow, EffectState, Ledger};
+use crate::key::{self, Segment};
+use crate::ledger::{EffectRow, EffectState, Ledger, Resolution};
 use crate::value::Payload;
 
 /// The knowledge that a repeated start needs.
@@ -18,7 +18,7 @@ use crate::value::Payload;
 pub struct Tombstone {
     /// Hashes of the keys whose effects were undone, and of the keys of their compensations.
     pub retired_keys: BTreeSet<u64>,
-    /// True if work may be in force. A new execution could repeat it on another path, or undo it by failing.
+    /// True if work may be in force that a new execution could repeat under another key.
     pub refuses_start: bool,
 }
 
@@ -56,13 +56,7 @@ impl Run {
         &self.keys.retired
     }
 
-    /// False if the run leaves no tombstone, whatever its ledger says.
-    #[must_use]
-    pub fn may_leave_tombstone(&self) -> bool {
-        self.state.head.undo_total > 0 || self.is_started_by_client()
-    }
-
-    /// False for a child or an occurrence, whose start is never refused.
+    /// False for a child or an occurrence.
     #[must_use]
     pub fn is_started_by_client(&self) -> bool {
         self.state.head.parent.is_none() && self.state.head.schedule_id.is_none()
@@ -70,7 +64,7 @@ impl Run {
 
     /// The tombstone of this finished run, without the keys that it has inherited.
     #[must_use]
-    pub fn tombstone(&self, ledger: &Ledger, has_successor: bool) -> Tombstone {
+    pub fn tombstone(&self, ledger: &Ledger, was_rerun: bool) -> Tombstone {
         let is_retired = |row: &&EffectRow| match key::is_undo(&row.unit) {
             true => row.state == EffectState::InEffect,
             false => row.state == EffectState::Undone,
@@ -84,7 +78,18 @@ impl Run {
             !key::is_undo(&row.unit)
                 && (row.may_be_in_force || !row.children().is_empty() && row.state != EffectState::Undone)
         };
-        let has_work = has_successor || self.state.head.run > 1 || ledger.effects.iter().any(may_stand);
-        Tombstone { retired_keys, refuses_start: has_work && self.is_started_by_client() }
+        // A new execution makes the first attempt of everything, with the first key. Signals bring their own keys.
+        let is_repeatable = |row: &EffectRow| {
+            let is_first = key::segments(&row.unit).all(|it| Segment::parse(it).attempt.is_none_or(|it| it <= 1));
+            key::is_handler(&row.unit) || is_first && row.children().len() <= 1 && row.idempotency_key == first_key(row)
+        };
+        // Whoever has settled an item may have undone the work by hand.
+        let is_settled = ledger.items.iter().any(|item| matches!(item.resolution, Some(Resolution::Settled { .. })));
+        let mut standing = ledger.effects.iter().filter(|row| may_stand(row));
+        let is_unsafe = match self.is_started_by_client() {
+            true => self.state.head.run > 1 || standing.next().is_some(),
+            false => standing.any(|row| is_settled || !is_repeatable(row)),
+        };
+        Tombstone { retired_keys, refuses_start: was_rerun || is_unsafe }
     }
 }

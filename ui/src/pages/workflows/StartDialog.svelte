@@ -20,7 +20,8 @@
   let startAt = $state("");
 
   async function onconfirm() {
-    const { execution_id, created } = await send<{ execution_id: string; created?: boolean }>("POST", "executions", {
+    type Started = { execution_id: string; created?: boolean; warning?: string };
+    const { execution_id, created, warning } = await send<Started>("POST", "executions", {
       workflow: document.name,
       version: document.version,
       execution_id: id.trim() || generatedId,
@@ -29,6 +30,7 @@
       fairness_key: fairnessKey || undefined,
       start_at_ms: startAt ? Date.parse(clock.utc ? `${startAt}Z` : startAt) : undefined,
     });
+    if (warning && id.trim()) toast(warning);
     toast(created ? `Started ${execution_id}.` : `${execution_id} had already been started.`);
     navigate(href(["executions", execution_id]));
   }

@@ -405,6 +405,7 @@ pub(crate) async fn wait(service: &Service, id: &str, timeout_ms: Option<u64>) -
 
 /// Like [`wait`]. With `follows`, it goes on with the execution for which a limit has cancelled this one.
 async fn wait_for_last(service: &Service, id: &str, timeout_ms: Option<u64>, follows: bool) -> Result<ExecutionState> {
+    const CLOCK_SKEW_MS: u64 = 1_000;
     let until = Instant::now() + WAIT_MS.duration(timeout_ms);
     let mut state = wait(service, id, timeout_ms).await?;
     // Reused ids can form a cycle.
@@ -413,6 +414,11 @@ async fn wait_for_last(service: &Service, id: &str, timeout_ms: Option<u64>, fol
         && let Some(reason) = service.engine().cancel_reason(&state).await?
         && let Some(next) = replacement_in(&reason).filter(|next| seen.insert((*next).to_owned()))
     {
+        // The successor existed before the cancel, so a younger execution has only reused its id.
+        let found = wait(service, next, Some(0)).await?.summary;
+        if found.run == 1 && found.created_at_ms > state.summary.updated_at_ms + CLOCK_SKEW_MS {
+            break;
+        }
         let left_ms = until.saturating_duration_since(Instant::now()).as_millis() as u64;
         state = wait(service, next, Some(left_ms)).await?;
     }

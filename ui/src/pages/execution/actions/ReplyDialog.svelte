@@ -19,11 +19,13 @@
 
   let { name, sent, onclose }: { name: string; sent: SentSignal; onclose: () => void } = $props();
   const { path } = getRun();
+  let hint = $state<string>();
   const result = resource(async (signal) => {
     let query = { ...sent, wait_ms: WAIT_MS };
     for (;;) {
       const response = await get<WaitReplyResponse>(`${path}/reply`, query, signal);
       if (response.status !== "pending") return response;
+      hint = response.hint;
       query = { ...query, run: response.run, seq: response.seq };
     }
   });
@@ -34,13 +36,14 @@
     {#if result.data?.status === "replied"}
       <Payload name="reply" value={result.data.reply ?? null} />
     {:else if result.data}
-      {const { reason = "", error_code } = $derived(result.data)}
+      {const { reason = "", error_code, error_message } = $derived(result.data)}
       <Banner tone="warning">
         <strong>The signal was accepted, but got no reply.</strong>
         <p class="sentence">
           <Message text={reason} />
           {#if error_code && !reason.includes(error_code)}<code class="muted">({error_code})</code>{/if}
         </p>
+        {#if error_message}<p>{error_message}</p>{/if}
       </Banner>
     {:else}
       <p>The signal was accepted. Closing this dialog does not withdraw it.</p>
@@ -48,6 +51,7 @@
         <ErrorBanner error={result.error} onretry={result.refresh} />
       {:else}
         <p class="muted">Waiting for the reply…</p>
+        {#if hint}<p class="sentence"><Message text={hint} /></p>{/if}
       {/if}
     {/if}
   </div>
