@@ -20,7 +20,7 @@ recall = Task("parcels.recall", "1.0.0", input=object, output=object)
 approved = Signal("approved", bool)
 
 
-@worker.function("checkout", uses=[charge, refund, ship, recall, approved])
+@worker.function("checkout", uses=[charge, refund, ship, recall, approved], stable_keys=True)
 async def checkout(o: Order, ctx: FunctionContext) -> str:
     await ctx.call("charge", charge, o, compensate=Compensation(refund, on_failure="suspend"))
     if o.cents > 100_000 and not await ctx.wait_for_signal("review", approved, timeout="3d"):

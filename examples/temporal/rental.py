@@ -21,7 +21,7 @@ async def reserve(booking: str) -> str:
 async def unreserve(step: dict[str, object]) -> None: ...
 
 
-@worker.function("rental", uses=[hold, release, reserve, unreserve, reviewed])
+@worker.function("rental", uses=[hold, release, reserve, unreserve, reviewed], stable_keys=True)
 async def rental(booking: str, ctx: FunctionContext) -> str:
     await ctx.call("hold", hold, booking, timeout="30s", compensate=release)
     if not await ctx.wait_for_signal("review", reviewed, timeout="3d"):

@@ -13,10 +13,11 @@ class Bank:
     """Books each idempotency key once, and records every call."""
 
     def __init__(self):
-        self.ledger, self.calls = {}, []
+        self.ledger, self.calls, self.keys = {}, [], set()
 
     async def charge(self, cents: int, ctx) -> int:
         self.calls.append(cents)
+        self.keys.add(ctx.idempotency_key)
         return self.ledger.setdefault(ctx.idempotency_key, cents)
 
     async def refund(self, step):

@@ -10,8 +10,8 @@ from types import SimpleNamespace
 from uuid import UUID, uuid4
 
 import pytest
-from function_support import CHARGE, event, result
-from orbit_sdk import Done, OrbitError, Signal, testing
+from function_support import CHARGE, REFUND, event, result
+from orbit_sdk import Done, Failure, OrbitError, Signal, testing
 from pydantic import BaseModel, Field, create_model
 from trip_functions import ticket
 
@@ -176,6 +176,38 @@ async def test_deploy_accepts_new_descriptions_but_no_other_schema(app):
     for changed in (deploy(str), deploy(int, author=(str, ...))):
         with pytest.raises(OrbitError, match="DEFINITION_CONFLICT"):
             await changed
+
+
+async def test_stable_keys_refuse_a_repeat_of_a_charge_that_stands(app):
+    async def code(_, ctx):
+        await ctx.call("pay", CHARGE, 5)
+
+    async with app.serve(code, stable_keys=True, retain_open_items=True):
+        execution = await app.client.start(app.name, id=app.name)
+        await result(execution)
+        await execution.delete()
+        with pytest.raises(OrbitError, match="may still be in effect"):
+            await app.client.start(app.name, id=app.name)
+    for flag in ("stable_keys", "retain_open_items"):
+        with pytest.raises(OrbitError, match="DEFINITION_CONFLICT"):
+            await app.client.deploy(app.worker().function(app.name, uses=app.uses(), **{flag: True})(code))
+
+
+async def test_stable_keys_charge_again_after_a_refund(app):
+    stock = [True, False]
+
+    async def code(_, ctx):
+        await ctx.call("pay", CHARGE, 5, compensate=REFUND)
+        if not await ctx.step("reserve", lambda _: stock.pop(), None):
+            raise Failure("SOLD_OUT")
+
+    async with app.serve(code, stable_keys=True):
+        first = await app.client.start(app.name, id=app.name)
+        await event(first, "WorkflowFailed")
+        await first.delete()
+        await result(await app.client.start(app.name, id=app.name))
+    assert len(app.bank.keys) == 2
+    assert app.bank.charges == [5]
 
 
 async def test_old_workers_pass_on_the_runs_of_a_newer_one(app):

@@ -17,7 +17,8 @@ const refund = worker.task("cards.refund", { version }, (charged: CompensationIn
 });
 
 const uses = [charge, refund, book, recall, hasArrived, reviewed];
-const order = worker.function("purchase", { version, input: Order, uses }, async ({ items }, ctx) => {
+const options = { version, input: Order, uses, stableKeys: true };
+const order = worker.function("purchase", options, async ({ items }, ctx) => {
   const cents = await ctx.step("price", (all) => all.reduce((sum, item) => sum + item.cents, 0), items);
   await ctx.call("pay", charge, cents, { compensate: { target: refund, onFailure: "suspend" } });
   if (cents > 100_000) {

@@ -39,6 +39,20 @@ test("an old worker passes on a run that has a new step", async (t) => {
   assert.deepEqual(bank.calls, [1, 2]);
 });
 
+test("stable keys refuse a repeat of a charge that stands", async (t) => {
+  const bank = new Bank();
+  const define = (worker, options) =>
+    worker.function("stable", { version, ...options }, (_, ctx) => ctx.step("pay", bank.charge, 5));
+  const worker = node.worker();
+  const execution = await node.start(t, worker, define(worker, { stableKeys: true, retainOpenItems: true }));
+  await execution.result();
+  await execution.delete();
+  await assert.rejects(node.client.start("stable", undefined, { id: execution.id }), { code: "EXECUTION_EXISTS" });
+  for (const options of [{ stableKeys: true }, { retainOpenItems: true }]) {
+    await assert.rejects(node.client.deploy(define(node.worker(), options)), { code: "DEFINITION_CONFLICT" });
+  }
+});
+
 test("a new null property, another published text and new descriptions need no declaration", async (t) => {
   const bank = new Bank();
   const release = (worker, text, extra) => {

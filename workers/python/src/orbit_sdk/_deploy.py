@@ -38,7 +38,9 @@ async def _deploy_alone(rpc: Rpc, function: Function[Any, Any]) -> list[str]:
             raise
         request = pb.GetWorkflowRequest(name=function.name, version=function.version)
         registered = await rpc.call("OrbitService/GetWorkflow", request, pb.GetWorkflowResponse)
-        if not _accepts(json.loads(registered.document), document.document(function)):
+        old = json.loads(registered.document)
+        has_same_flags = all(old.get(name, False) == is_set for name, is_set in function._flags.items())
+        if not has_same_flags or not _accepts(old, document.document(function)):
             raise
     return [f"{function.name} {function.version} keeps its registered document, whose schemas still fit the code"]
 

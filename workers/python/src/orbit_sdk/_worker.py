@@ -115,11 +115,14 @@ class Worker:
         uses: Sequence[Use] = (),
         retired: Sequence[str] = (),
         also_serves: Sequence[str] = (),
+        stable_keys: bool = False,
+        retain_open_items: bool = False,
     ) -> Callable[[Callable[[In, FunctionContext], Awaitable[Out]]], Function[In, Out]]:
         """Registers the decorated `async def`, which takes `(input, ctx)`, as a durable function.
 
         `uses` lists its tasks, compensations, children and signals. `retired` names the steps that were removed from
-        the code. `also_serves` lists older versions whose executions this code continues.
+        the code. `also_serves` lists older versions whose executions this code continues. `stable_keys` and
+        `retain_open_items` set the document's fields of these names.
         """
         if not isinstance(name, str) or not name:
             raise TypeError('a function needs a name, as in @worker.function("order")')
@@ -128,6 +131,7 @@ class Worker:
             if self._started:
                 raise RuntimeError("register all functions before the worker starts")
             function = Function(code, name, version, Uses(uses, self._handlers), retired, also_serves, self._options)
+            function._flags = {"stable_keys": bool(stable_keys), "retain_open_items": bool(retain_open_items)}
             if taken := self._functions.keys() & function._contracts:
                 raise ValueError(f"{name}@{min(taken)[1]} already has a function")
             self._functions |= dict.fromkeys(function._contracts, function)

@@ -17,6 +17,10 @@ export interface FunctionOptions<I, O> extends Contract<I, O> {
   readonly retired?: readonly string[];
   /** Older versions whose runs this code also takes. */
   readonly alsoServes?: readonly string[];
+  /** A start that is repeated with the same id and input gets the same idempotency keys. */
+  readonly stableKeys?: boolean;
+  /** A finished run is kept past its retention until its open items are closed. */
+  readonly retainOpenItems?: boolean;
 }
 
 export interface FunctionDefinition<I = unknown, O = unknown> extends FunctionOptions<I, O> {

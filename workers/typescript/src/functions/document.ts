@@ -35,6 +35,9 @@ function documentOf(definition: FunctionDefinition): Section {
   return {
     name,
     version,
+    // Older nodes refuse these fields.
+    ...(definition.stableKeys && { stable_keys: true }),
+    ...(definition.retainOpenItems && { retain_open_items: true }),
     // Without a schema, a workflow accepts only objects.
     input: input ?? true,
     output,

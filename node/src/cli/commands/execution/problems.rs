@@ -39,7 +39,7 @@ const REMEDIES: [(&str, &str); 15] = [
     ("compensation_failed", "`orbit effects ID` lists what was not undone; undo it by hand, then settle its item"),
     ("uncertain_effects", "check these steps in the systems that they call; a redrive keeps their idempotency keys"),
     ("late_success", "`orbit effects ID` lists what succeeded after its undo; check it, then settle its item"),
-    ("dropped_signal", "`orbit effects ID` lists the signals, and `orbit redrive ID --item ITEM` delivers one again"),
+    ("dropped_signal", "`orbit effects ID` lists the signals, and says how to deliver or settle them"),
     ("cancelled_rerun", "`orbit effects ID` shows what the rerun has done; rerun it, or settle its item"),
     ("failed", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=failed,error_code=CODE`"),
 ];

@@ -43,6 +43,7 @@ class Function(Target[In, Out]):
             self.input, self._decode = Any, lambda value, path: None
         self._uses, self._retired, self._options = uses, frozenset(step_id(name) for name in retired if name), options
         self._contracts = [(f"{name}()", served) for served in (version, *also_serves)]
+        self._flags: Mapping[str, bool] = {}  # Top-level fields of the document.
 
 
 class Uses:

@@ -41,6 +41,7 @@ def document(function: Function[Any, Any]) -> dict[str, Any]:
     fields = {
         "name": function.name,
         "version": function.version,
+        **function._flags,
         "input": {},
         **schemas,
         "tasks": {name: {"version": task.version} for name, task in lists["tasks"].items() if name != HTTP.name},
