@@ -184,7 +184,9 @@ impl World<'_> {
         // Treat null as an omitted input, because YAML reads `input:` without a value as null.
         let input = payload(step.input.as_ref().filter(|sent| !sent.0.is_null()));
         let key_seed = stable_key_seed(&definition, &input);
-        self.start_run(&step.id, &definition, StartRun::new(Start::with_input(input)), key_seed).map(|()| Value::Null)
+        let schedule = (self.starts_occurrences && key_seed.is_some()).then(|| ("schedule".to_owned(), 0));
+        let start = StartRun::new(Start { schedule, ..Start::with_input(input) });
+        self.start_run(&step.id, &definition, start, key_seed).map(|()| Value::Null)
     }
 
     /// Deletes a finished execution, and repeats its start.

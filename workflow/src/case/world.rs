@@ -106,6 +106,8 @@ pub(super) struct World<'c> {
     pub(super) replays_code: bool,
     /// Every decision has a commit per event, and a new leader continues it after each.
     pub(super) splits_decisions: bool,
+    /// Executions with stable keys start as occurrences of a schedule.
+    pub(super) starts_occurrences: bool,
     pub(super) notes: Vec<String>,
     pub(super) trace: Trace,
     pub(super) recoveries: Vec<Recovered>,
@@ -143,6 +145,7 @@ impl<'c> World<'c> {
             accepts_any_course: case.has_properties() && case.expect.status.is_none(),
             replays_code: false,
             splits_decisions: false,
+            starts_occurrences: false,
             notes: Vec::new(),
             trace: Trace::new(if case.has_properties() { Detail::Dispatches } else { Detail::Nothing }),
             recoveries: Vec::new(),
@@ -357,20 +360,20 @@ impl<'c> World<'c> {
 
     /// Deletes a finished execution and its descendants. Their runs stay, because their effects do.
     pub(super) fn delete(&mut self, id: &str) -> Result<(), Rejection> {
-        let top = self.newest(id).ok_or("NOT_FOUND")?;
+        self.newest(id).ok_or("NOT_FOUND")?;
         let is_inside = |at: &RunIndex| self.runs[self.top_run(*at).0].run.execution_id() == id;
         let deleted =
             Vec::from_iter(self.executions.values().filter_map(|runs| runs.last().copied()).filter(is_inside));
         if deleted.iter().any(|at| !self.runs[at.0].run.state().is_over()) {
             return Err("EXECUTION_RUNNING".into());
         }
-        let simulated = &self.runs[top.0];
-        if let Some(seed) = simulated.run.key_seed() {
-            let tombstone = simulated.run.tombstone(&self.ledger(top), simulated.handover.is_some());
-            self.tombstones.entry((id.to_owned(), seed)).or_default().merge(tombstone);
-        }
         for at in deleted {
-            let id = self.runs[at.0].run.execution_id();
+            let simulated = &self.runs[at.0];
+            let id = simulated.run.execution_id();
+            if let Some(seed) = simulated.run.key_seed() {
+                let tombstone = simulated.run.tombstone(&self.ledger(at), simulated.handover.is_some());
+                self.tombstones.entry((id.to_owned(), seed)).or_default().merge(tombstone);
+            }
             self.executions.remove(id);
             self.dedup.retain(|(receiver, ..), _| receiver != id);
         }

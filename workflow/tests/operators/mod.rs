@@ -86,6 +86,10 @@ impl Observer for Search {
         order.truncate(BREADTH.get(path.len()).copied().unwrap_or(0));
         order
     }
+
+    fn starts_occurrences(&self) -> bool {
+        self.seed % 4 == 1
+    }
 }
 
 /// Collects the payments of a run without deviations.

@@ -144,7 +144,9 @@ impl<'d> Base<'d> {
     }
 
     fn world<'c>(&'c self, case: &'c Case) -> World<'c> {
-        World::new(case, self.definitions, Checks::Expectations)
+        let mut world = World::new(case, self.definitions, Checks::Expectations);
+        world.starts_occurrences = self.observer.as_ref().is_some_and(|it| it.starts_occurrences());
+        world
     }
 }
 
