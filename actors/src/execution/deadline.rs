@@ -86,7 +86,10 @@ impl LoadedRun {
         if state.is_over() || context.formats.current() < format::DEADLINES {
             return Vec::new();
         }
-        let units = state.units.unresolved_under(scope).filter(|(_, unit)| unit.since < before);
+        // The run's deadline also covers its event handlers, which are not under the root.
+        let handlers = (scope == ROOT).then(|| state.units.unresolved()).into_iter().flatten();
+        let handlers = handlers.filter(|(key, _)| key::is_handler(key) && is_forward(key));
+        let units = state.units.unresolved_under(scope).chain(handlers).filter(|(_, unit)| unit.since < before);
         // A run that closes without a failure lets its event handlers finish.
         let is_draining = state.closing(ROOT).is_some_and(|it| !it.reason.is_bad());
         let may_go_on = |key: &Key| {
