@@ -82,13 +82,13 @@ fn assert_not_repeated(body: &str, run: impl Fn(&Shop, &str)) {
 
 #[test]
 fn occurrence_that_paid_in_a_later_attempt_is_not_repeated() {
-    let steps = "[{id: charge, task: t, compensate: {task: t}}, {id: ship, task: t, after: [charge]}]";
+    let steps = "[{id: charge, task: t, compensate: {task: t}}, {id: ship, task: t, after: [charge], retry: {max_attempts: 1}}]";
     let block = format!("steps: [{{id: b, retry: {{max_attempts: 2, initial_delay: 1ms}}, steps: {steps}}}]");
     assert_not_repeated(&block, |shop, id| {
-        shop.succeed("b#1.charge");
-        let ship = shop.take("b#1.ship");
+        shop.succeed("b~1.charge");
+        let ship = shop.take("b~1.ship");
         shop.post("tasks/fail", json!({"token": ship["token"], "error_code": "BUSY"}));
-        ["compensate:b#1.charge", "b#2.charge", "b#2.ship"].iter().for_each(|unit| drop(shop.succeed(unit)));
+        ["compensate:b~1.charge", "b~2.charge", "b~2.ship"].iter().for_each(|unit| drop(shop.succeed(unit)));
         shop.ends(id, "COMPLETED");
     });
 }
@@ -124,5 +124,22 @@ fn occurrence_that_was_settled_by_hand_is_not_repeated() {
         ["ship", "compensate:charge"].iter().for_each(|unit| drop(shop.fail(unit)));
         shop.ends(id, "FAILED");
         shop.run(&format!("settle {id} --reason refunded"));
+    });
+}
+
+#[test]
+fn occurrence_whose_refund_has_failed_is_not_repeated() {
+    assert_not_repeated(SAGA, |shop, id| {
+        ["fee", "charge"].iter().for_each(|unit| drop(shop.succeed(unit)));
+        ["ship", "compensate:charge"].iter().for_each(|unit| drop(shop.fail(unit)));
+        shop.ends(id, "FAILED");
+    });
+}
+
+#[test]
+fn occurrence_with_stable_keys_is_not_repeated_while_its_work_stands() {
+    assert_not_repeated("stable_keys: true\nsteps: [{id: charge, task: t}]", |shop, id| {
+        shop.succeed("charge");
+        shop.ends(id, "COMPLETED");
     });
 }

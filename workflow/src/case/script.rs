@@ -183,8 +183,8 @@ impl World<'_> {
         })?;
         // Treat null as an omitted input, because YAML reads `input:` without a value as null.
         let input = payload(step.input.as_ref().filter(|sent| !sent.0.is_null()));
-        let key_seed = stable_key_seed(&definition, &input);
-        let schedule = (self.starts_occurrences && key_seed.is_some()).then(|| ("schedule".to_owned(), 0));
+        let schedule = (self.starts_occurrences && step.workflow.is_none()).then(|| ("schedule".to_owned(), 0));
+        let key_seed = if schedule.is_some() { Some(0) } else { stable_key_seed(&definition, &input) };
         let start = StartRun::new(Start { schedule, ..Start::with_input(input) });
         self.start_run(&step.id, &definition, start, key_seed).map(|()| Value::Null)
     }

@@ -106,7 +106,7 @@ pub(super) struct World<'c> {
     pub(super) replays_code: bool,
     /// Every decision has a commit per event, and a new leader continues it after each.
     pub(super) splits_decisions: bool,
-    /// Executions with stable keys start as occurrences of a schedule.
+    /// Executions of the first workflow start as occurrences of a schedule.
     pub(super) starts_occurrences: bool,
     pub(super) notes: Vec<String>,
     pub(super) trace: Trace,

@@ -10,7 +10,8 @@ use crate::decide::creation::accept_input;
 use crate::decide::facts::NEWEST_RULES;
 use crate::definition::extras::LoadedDefinition;
 use crate::key::{self, Segment};
-use crate::ledger::{EffectRow, EffectState, Ledger, Resolution};
+use crate::ledger::{EffectRow, EffectState, Item, ItemKind, Ledger, Receiver, Resolution};
+use crate::state::run_state::CORRECTED_INPUT;
 use crate::value::Payload;
 
 /// The knowledge that a repeated start needs.
@@ -78,17 +79,23 @@ impl Run {
             !key::is_undo(&row.unit)
                 && (row.may_be_in_force || !row.children().is_empty() && row.state != EffectState::Undone)
         };
-        // A new execution makes the first attempt of everything, with the first key. Signals bring their own keys.
+        // A new execution makes the first attempt of everything, with the first key. Handlers get their keys from
+        // their signals. The receiver of a signal step sees no key.
         let is_repeatable = |row: &EffectRow| {
             let is_first = key::segments(&row.unit).all(|it| Segment::parse(it).attempt.is_none_or(|it| it <= 1));
-            key::is_handler(&row.unit) || is_first && row.children().len() <= 1 && row.idempotency_key == first_key(row)
+            let keeps_key = is_first && row.children().len() <= 1 && row.idempotency_key == first_key(row);
+            (key::is_handler(&row.unit) || keeps_key) && !matches!(row.receiver, Receiver::Signal(_))
         };
-        // Whoever has settled an item may have undone the work by hand.
-        let is_settled = ledger.items.iter().any(|item| matches!(item.resolution, Some(Resolution::Settled { .. })));
+        // A refund with an unknown outcome, or whoever has settled an item, may have undone the work.
+        let is_in_doubt =
+            |item: &Item| item.kind != ItemKind::Failure || matches!(item.resolution, Some(Resolution::Settled { .. }));
+        let is_irregular =
+            ledger.items.iter().any(is_in_doubt) || self.state.tables.corrections.contains(CORRECTED_INPUT);
+        let has_option = self.definition().extras.has_stable_keys && self.state.head.parent.is_none();
         let mut standing = ledger.effects.iter().filter(|row| may_stand(row));
-        let is_unsafe = match self.is_started_by_client() {
+        let is_unsafe = match self.is_started_by_client() || has_option {
             true => self.state.head.run > 1 || standing.next().is_some(),
-            false => standing.any(|row| is_settled || !is_repeatable(row)),
+            false => standing.any(|row| is_irregular || !is_repeatable(row)),
         };
         Tombstone { retired_keys, refuses_start: was_rerun || is_unsafe }
     }

@@ -40,6 +40,8 @@ struct Results {
 #[derive(Debug)]
 struct Search {
     seed: u64,
+    /// The order is an occurrence of a schedule, without `stable_keys`.
+    is_scheduled: bool,
     documents: String,
     fresh: Vec<(Value, BTreeSet<String>)>,
     results: Arc<Mutex<Results>>,
@@ -74,6 +76,10 @@ impl Observer for Search {
 
     /// Draws a kind of deviation first, so that the rare kinds are tried as often as the common ones.
     fn select(&self, path: &[String], next: &[String]) -> Vec<usize> {
+        // Like a rerun, a backfill that fails undoes the work that it shares with the deleted occurrence.
+        if self.is_scheduled && path.last().is_some_and(|last| last.contains("is deleted")) {
+            return Vec::new();
+        }
         let is_fixed = |word: &&str| word.chars().all(|letter| letter.is_ascii_alphabetic());
         let kind = |text: &String| text.split(' ').filter(is_fixed).take(4).collect::<Vec<_>>().join(" ");
         let mut order: Vec<usize> = (0..next.len()).collect();
@@ -88,7 +94,7 @@ impl Observer for Search {
     }
 
     fn starts_occurrences(&self) -> bool {
-        self.seed % 4 == 1
+        self.is_scheduled
     }
 }
 
@@ -127,7 +133,10 @@ fn compile(documents: &str) -> Vec<Arc<LoadedDefinition>> {
 
 fn search(seed: u64, results: &Arc<Mutex<Results>>) {
     let mut tape = Tape::new((0..400).map(|index| hash((seed, index)) as u32).collect());
-    let Business { documents, cases } = business(&mut tape);
+    let Business { mut documents, cases } = business(&mut tape);
+    // Only `stable_keys` protects work that a handler refunds.
+    let is_scheduled = seed % 2 == 1 && documents.iter().all(|it| it["handlers"]["failure"].is_null());
+    documents[..2].iter_mut().for_each(|order| order["stable_keys"] = json!(!is_scheduled));
     let documents = documents.iter().map(Json::to_string).collect::<Vec<_>>();
     let text = documents.join("\n---\n");
     let definitions = compile(&text);
@@ -139,7 +148,7 @@ fn search(seed: u64, results: &Arc<Mutex<Results>>) {
         depth: BREADTH.len(),
         only: Some(if seed.is_multiple_of(3) { "100 to typo" } else { "100 to c" }.to_owned()),
         operators: true,
-        observer: Some(Arc::new(Search { seed, documents, fresh, results: Arc::clone(results) })),
+        observer: Some(Arc::new(Search { seed, is_scheduled, documents, fresh, results: Arc::clone(results) })),
         ..ExploreOptions::default()
     };
     let found = explore(&definitions, Some(&cases.to_string()), &options, &mut |_| {}).unwrap();

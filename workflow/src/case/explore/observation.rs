@@ -29,7 +29,7 @@ pub trait Observer: Debug + Send + Sync {
     /// The indexes of the deviations to try after `path`. Each is given as its description.
     fn select(&self, path: &[String], next: &[String]) -> Vec<usize>;
 
-    /// True if executions with stable keys start as occurrences of a schedule, so that a restart is a backfill.
+    /// True if executions of the first workflow start as occurrences of a schedule, so that a restart is a backfill.
     fn starts_occurrences(&self) -> bool {
         false
     }

@@ -132,7 +132,8 @@ impl<'r> Points<'r> {
                 self.add_request(point, "redrive", json!({"version": version}), description, true);
             }
         }
-        if run.definition().extras.has_stable_keys && run.key_seed().is_some() {
+        let is_occurrence = run.state().head.schedule_id.is_some();
+        if (run.definition().extras.has_stable_keys || is_occurrence) && run.key_seed().is_some() {
             let description = "the execution is deleted, and its start is repeated".to_owned();
             self.add_request(point, "restart", json!({"at": duration(PAUSE_MS)}), description, true);
         }
