@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use orbit_actors::api::{Registered, SendSignal, Task};
+use orbit_actors::api::{Redrive, Registered, SendSignal, Task};
 use orbit_actors::internal::FunctionUpdate;
 use orbit_wire::api::{LimitSettings, ListKeyedSignalsRequest, SetLimitRequest};
 use orbit_wire::worker::{self as pb, FunctionEntry, UpdateFunctionRequest, UpdateFunctionResponse};
@@ -266,5 +266,60 @@ async fn forced_cancel_withdraws_the_keyed_waits_of_a_function() {
     node.cancel("e", "", true).await.unwrap();
     until_waits_are(0).await;
     drop(code);
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn redrive_subscribes_many_keyed_waits_again() {
+    const WAITS: usize = 1_500;
+    let cluster = Cluster::start(1, settings(1)).await;
+    let node = cluster.node(1);
+    let key = |number: usize| format!("{number:0>200}");
+    let until_waits_are = async |count: usize| {
+        for number in (0..WAITS).step_by(30) {
+            let request = ListKeyedSignalsRequest { workflow: "w".into(), key: Some(key(number)), limit: None };
+            let has_count = async || (node.keyed_signals(&request).await.unwrap().waits.len() == count).then_some(());
+            eventually(&format!("{count} waits for key {number}"), has_count).await;
+        }
+    };
+    deploy(node, &WORKFLOW.replace("signals: [go]", "keyed_signals: [go]")).await;
+    begin(node, start("w", "e", "{}")).await;
+    let mut code = Activation::take(node).await;
+    let mut entries = Vec::from_iter((0..WAITS).map(|number| {
+        let spec = format!(r#"{{"kind":"await","target":"go","key":"{}"}}"#, key(number));
+        FunctionEntry { spec: Some(spec.into()), ..add(&format!("main.a@{number}"), "") }
+    }));
+    while !entries.is_empty() {
+        let applied = code.update(entries.iter().take(1_000).cloned()).await.applied;
+        entries.drain(..applied as usize);
+    }
+    until_waits_are(1).await;
+    code.update([FunctionEntry { error_code: "BUG".into(), ..entry("fail", "main", "1") }]).await;
+    assert_eq!(end(node, "e").await, "FAILED");
+    until_waits_are(0).await;
+    node.redrive(Redrive { execution_id: "e".into(), steps: None, action: None, output: None }).await.unwrap();
+    until_waits_are(1).await;
+    drop(code);
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn unseen_signal_survives_a_failover_and_reaches_the_next_run() {
+    let mut cluster = Cluster::start(3, settings(1)).await;
+    let (leader, follower) = (number_of(&cluster, 1), number_of(&cluster, 0));
+    let node = &cluster.node(follower).clone();
+    let unseen = |entry| FunctionEntry { seen: Some(0), ..entry };
+    let mut code = Activation::start(node, "e").await;
+    code.update([unseen(add("main.a@1", AWAIT))]).await;
+    signal(node, "e").await;
+    cluster.stop(leader).await;
+    assert!(code.journal().await[0].is_revocable);
+    let next_run = FunctionEntry { payload: Some("{}".into()), ..add("main.n@1", r#"{"kind":"continue_as_new"}"#) };
+    assert!(code.update([unseen(next_run)]).await.ended);
+
+    let mut next = Activation::take(node).await;
+    assert_eq!(next.task.run, 2);
+    assert_eq!(next.update([add("main.a@1", AWAIT)]).await.steps[0].payload(), b"7");
+    drop((code, next));
     cluster.end().await;
 }

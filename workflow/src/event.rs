@@ -406,6 +406,13 @@ list::events! {
         #![serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "json::present")]
         item: Option<Payload>,
     }
+    /// A signal that had no effect on a durable function went back to the buffer.
+    SignalReturned {
+        /// The wait that had consumed it.
+        step: Key,
+        /// Sequence number of the signal's `SignalReceived`.
+        signal_seq: Seq,
+    }
 }
 
 #[allow(clippy::trivially_copy_pass_by_ref)] // the form serde asks for

@@ -15,12 +15,16 @@
 //! - `state/function.rs`: the folded state; `state/journal.rs`: what a worker reads of it
 //! - `decide/function.rs`: the rules; `command/update_function.rs`: the worker's command
 
+use crate::event::working::Event;
 use crate::key::{self, Key};
 
 pub(crate) mod spec;
 
 /// Replaces the contract version in the queue of an inline step.
 pub(crate) const INLINE: &str = "inline";
+
+/// The error code of a step that the code has cancelled.
+pub(crate) const STEP_CANCELLED: &str = "STEP_CANCELLED";
 
 /// The path of the function that contains `key`. A compensation or timer keeps its prefix.
 #[must_use]
@@ -40,6 +44,25 @@ pub fn is_activation(key: &str) -> bool {
 /// True for a step that a worker has added, and for its iterations.
 pub(crate) fn is_added(key: &str) -> bool {
     function_of(key).is_some() && !is_activation(key) && !key::is_undo(key)
+}
+
+/// True for the events with which an entry can take back a result that the code has not seen.
+pub(crate) fn is_discard(event: &Event) -> bool {
+    match event {
+        Event::StepFailed(failed) => failed.error.code == STEP_CANCELLED && is_added(&failed.step),
+        event => matches!(event, Event::SignalReturned(_)),
+    }
+}
+
+/// True if one entry can write both events, with no decision between them.
+pub(crate) fn continues_entry(event: &Event, next: &Event) -> bool {
+    is_discard(event)
+        && match next {
+            Event::StepAdded(_) => true,
+            Event::StepClosing(closing) => is_added(&closing.step),
+            Event::StepSucceeded(_) | Event::StepAttemptFailed(_) => next.step().is_some_and(|it| is_activation(it)),
+            next => is_discard(next),
+        }
 }
 
 pub(crate) fn activation_key(function: &str, number: u32) -> Key {

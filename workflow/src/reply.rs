@@ -106,6 +106,10 @@ impl ReplySearch {
         match &recorded.event {
             Event::SignalReceived(_) => self.later += 1,
             Event::SignalConsumed(event) => self.consumed(&event.step, event.signal_seq),
+            Event::SignalReturned(event) if event.signal_seq == self.seq => {
+                (self.receiver, self.unanswered) = (None, None)
+            }
+            Event::SignalReturned(event) => self.later += u64::from(event.signal_seq > self.seq),
             Event::HandlerStarted(event) => self.consumed(&event.step, event.step.split_once('@')?.1.parse().ok()?),
             Event::StepSucceeded(event) => {
                 if event.reply_to.as_ref().is_some_and(|to| self.is_receiver(to)) {

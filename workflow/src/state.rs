@@ -28,6 +28,7 @@ pub(crate) mod row_kind;
 pub(crate) mod rows;
 pub(crate) mod run_state;
 mod table;
+pub(crate) mod taken_signals;
 mod unit;
 
 pub use crate::released::state::{Difference, ReadRows, RowChange};

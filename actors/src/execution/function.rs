@@ -44,7 +44,7 @@ impl ExecutionActorState {
                 progress.response.cursor = cursor;
                 progress.response.applied = self.apply_entries(commit, update)?;
             }
-            Some(_) => self.command(commit, UpdateFunction { token, entry: FunctionEntry::Restart })?,
+            Some(_) => self.command(commit, UpdateFunction::new(token, FunctionEntry::Restart))?,
             None => {}
         }
         let Some((run, function)) = self.function_held_by(token) else {
@@ -77,7 +77,9 @@ impl ExecutionActorState {
                 break;
             }
             let is_applied = match entry {
-                Entry::Change(entry) => self.command(commit, UpdateFunction { token, entry: entry.clone() }).is_ok(),
+                Entry::Change(entry, details) => self
+                    .command(commit, UpdateFunction { token, entry: entry.clone(), details: details.clone() })
+                    .is_ok(),
                 Entry::Complete(step, output) => self.complete_inline(commit, token, step, output)?,
             };
             if !is_applied {
@@ -105,7 +107,7 @@ impl ExecutionActorState {
         }
         // After a split decision, the worker sends the entry again and gets here again.
         if !self.must_proceed() && self.function_held_by(token).is_some() {
-            self.command(commit, UpdateFunction { token, entry: FunctionEntry::Restart })?;
+            self.command(commit, UpdateFunction::new(token, FunctionEntry::Restart))?;
         }
         Ok(false)
     }
@@ -189,7 +191,10 @@ pub(super) fn note_changes(commit: &mut CommitBatch, run: &Run, events: &[Record
             }
             Some(step) => {
                 commit.inline_claims.extend(state.unit(step).is_some_and(is_inline).then(|| step.clone()));
-                if matches!(event, Event::StepSucceeded(_) | Event::StepFailed(_) | Event::StepScheduled(_)) {
+                if matches!(
+                    event,
+                    Event::StepSucceeded(_) | Event::StepFailed(_) | Event::StepSkipped(_) | Event::StepScheduled(_)
+                ) {
                     wake_function(commit, state, step);
                 }
             }
@@ -253,6 +258,7 @@ fn encode_step(state: &RunState, key: &str, result: Option<&Unit>) -> pb::Functi
         error_code: error.map(|error| error.code.clone()),
         error_message: error.map(|error| error.message.clone()).unwrap_or_default(),
         unknown: state.has_unknown_outcome(key, unit),
+        is_revocable: state.tables.is_revocable(state, key, unit),
         ..open
     }
 }

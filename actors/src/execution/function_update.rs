@@ -4,7 +4,7 @@ use bytes::Bytes;
 use orbit_wire::worker as pb;
 use workflow::command::Token;
 use workflow::event::TaskError;
-use workflow::internal::working::{FunctionEntry, StepAdded};
+use workflow::internal::working::{EntryDetails, FunctionEntry, StepAdded};
 use workflow::key::Key;
 use workflow::value::Payload;
 
@@ -27,7 +27,7 @@ pub struct FunctionUpdate {
 
 #[derive(Debug)]
 pub(super) enum Entry {
-    Change(FunctionEntry),
+    Change(FunctionEntry, EntryDetails),
     /// The success of an inline step.
     Complete(Token, Payload),
 }
@@ -72,7 +72,7 @@ fn decode_entry(entry: &pb::FunctionEntry, cursor: u64) -> Result<Entry> {
         text.map(Payload::parse).transpose().map_err(|it| refusal(it.to_string()))
     };
     let (step, payload) = (Key::from(entry.step.as_str()), parse("payload", &entry.payload)?);
-    Ok(Entry::Change(match entry.action.as_str() {
+    let change = match entry.action.as_str() {
         "add" => FunctionEntry::Add(StepAdded {
             step,
             spec: parse("spec", &entry.spec)?.unwrap_or_default(),
@@ -89,7 +89,8 @@ fn decode_entry(entry: &pb::FunctionEntry, cursor: u64) -> Result<Entry> {
         "park" => FunctionEntry::Park(cursor),
         "restart" => FunctionEntry::Restart,
         _ => return Err(invalid("`action` must be add, complete, cancel, return, fail, park or restart".to_owned())),
-    }))
+    };
+    Ok(Entry::Change(change, EntryDetails { seen: entry.seen, label: entry.label.clone() }))
 }
 
 fn token(text: &str) -> Result<Token> {

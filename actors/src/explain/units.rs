@@ -115,6 +115,7 @@ impl Inspector<'_> {
             worker_id: self.worker(unit)?,
             child_execution_id,
             wait: self.wait(key, unit)?,
+            label: self.run.label(key)?,
         })
     }
 

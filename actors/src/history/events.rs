@@ -101,4 +101,5 @@ events! {
     36 WorkflowContinuedAsNew { 1 run, 2 input, 3 unconsumed_signals }
     37 StepAdded { 1 step, 2 spec, 3 input }
     38 ItemCorrected { 1 step, 2 item }
+    39 SignalReturned { 1 step, 2 signal_seq }
 }

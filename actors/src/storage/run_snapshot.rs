@@ -10,7 +10,7 @@ use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{Claim, Subscription};
 use workflow::event::Seq;
 use workflow::internal::RowDetail;
-use workflow::internal::working::{ReadRows, RowKind, RunState};
+use workflow::internal::working::{ReadRows, RowKind, RunState, row_key};
 use workflow::key::{self, Key};
 use workflow::state::{Closing, Dispatch, Head, Lookup, RowError, StoredRow, Table, Unit};
 use workflow::value::Payload;
@@ -122,6 +122,14 @@ impl<'a> RunSnapshot<'a> {
     pub(crate) fn heartbeat_details(&self, key: &str) -> Result<Option<Payload>> {
         // Decode the row with the table of items, because both hold plain payloads. Heartbeat rows are always inline.
         self.get(RowKind::Heartbeat, &self.view.state.items, key)
+    }
+
+    /// The key that a function has given this step, or the step that this unit compensates.
+    pub(crate) fn label(&self, key: &str) -> Result<Option<String>> {
+        if !key::last_segment(key).id.contains("@k") {
+            return Ok(None);
+        }
+        Ok(self.get(RowKind::AddedStep, &self.view.state.tables.added, &row_key(key))?.and_then(|step| step.label()))
     }
 
     /// The worker of the dispatch with this sequence number.

@@ -84,6 +84,7 @@ pub struct UnitSummary {
     pub task_name: Option<String>,
     pub child_execution_id: Option<String>,
     pub wait: Option<Wait>,
+    pub label: Option<String>,
 }
 
 impl UnitSummary {

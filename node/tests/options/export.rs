@@ -46,14 +46,18 @@ fn export_writes_each_finished_run_once_in_the_format_of_replay() {
 }
 
 #[test]
-fn export_without_payloads_has_no_excerpt_of_a_functions_step() {
+fn export_without_payloads_has_no_excerpt_or_label_of_a_functions_step() {
     let shop = Shop::new(&[&document("w", "functions: {f: {version: 1.0.0}}\nsteps: [{id: main, function: f}]")]);
     let contracts = json!([{"task_name": "f()", "contract_version": "1.0.0"}]);
     let worker = shop.post("workers/register", json!({"worker_id": "f", "runtime": "test", "contracts": contracts}));
     let shop = Shop { session: worker["worker_session_id"].clone(), ..shop };
     shop.start("w", "o");
-    let add = json!({"action": "add", "step": "main.v@1", "spec": {"kind": "value", "excerpt": "DE89"}});
+    let add =
+        json!({"action": "add", "step": "main.v@k1", "spec": {"kind": "value", "excerpt": "DE89"}, "label": "DE89"});
     shop.post("tasks/update-function", json!({"token": shop.poll()["token"], "entries": [add]}));
+    for command in ["units o", "history o"] {
+        assert_says(crate::process::run(&mut shop.node.client(command)).unwrap(), r#"key "DE89""#);
+    }
     shop.run("cancel o --force");
     let folder = tempfile::tempdir().unwrap();
     shop.run(&format!("export --omit-payloads --to {}", folder.path().display()));

@@ -533,7 +533,9 @@ export interface components {
             cause?: string | null;
             error_code?: string | null;
             error_message?: string | null;
+            label?: string | null;
             payload?: components["schemas"]["Json"];
+            seen?: number | null;
             spec?: components["schemas"]["Json"];
             step?: string | null;
             token?: string | null;
@@ -542,6 +544,7 @@ export interface components {
             error_code?: string;
             error_message: string;
             finished_at_ms: number;
+            is_revocable: boolean;
             payload?: components["schemas"]["Json"];
             seq: number;
             spec?: components["schemas"]["Json"];
@@ -1474,6 +1477,7 @@ export interface components {
             first_seq: number;
             handled: boolean;
             key: string;
+            label?: string;
             outcome_unknown: boolean;
             started_at_ms: number;
             status: string;

@@ -24,6 +24,8 @@ export interface StepSpec {
   target?: string;
   source?: string;
   excerpt?: string;
+  /** The key that the code has given the step. */
+  label?: string;
 }
 
 export interface HistoryEvent extends Pick<api.Event, "seq" | "timestamp_ms" | "type"> {

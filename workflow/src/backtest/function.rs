@@ -4,9 +4,10 @@ use super::simulation::Simulation;
 use crate::event::CloseReason;
 use crate::event::working::Event;
 use crate::function::spec::{AddedKind, StepSpec};
-use crate::function::{function_of, is_added};
+use crate::function::{function_of, is_added, is_discard};
 use crate::key::{self, Key};
 use crate::state::run_state::RunState;
+use crate::state::{Status, Unit};
 
 /// The activation whose code has caused the event, which follows `state`.
 pub(super) fn author<'s>(state: &'s RunState, event: &Event) -> Option<&'s Key> {
@@ -14,7 +15,11 @@ pub(super) fn author<'s>(state: &'s RunState, event: &Event) -> Option<&'s Key> 
     let activation = &state.current_activation(function_of(step)?)?.unit;
     let is_entry = match event {
         Event::StepAdded(_) => true,
-        Event::StepFailed(_) => step == activation,
+        // A closing that is in progress returns signals by itself.
+        Event::SignalReturned(_) => {
+            key::chain(step).all(|at| state.closing(at).is_none() || state.unit(at).is_some_and(Unit::is_resolved))
+        }
+        Event::StepFailed(_) => step == activation || state.unit(step)?.status == Status::Succeeded,
         Event::StepClosing(closing) if is_added(step) => match (closing.reason, state.tables.added_kind(step)?) {
             (CloseReason::Cancelled, _) => closing.error.is_some(),
             (CloseReason::Done | CloseReason::Failed, kind) => match kind {
@@ -33,6 +38,12 @@ impl Simulation<'_> {
     /// Repeats an entry, if the candidate's run has reached its scope.
     pub(super) fn apply_entry(&mut self, event: &Event) {
         let (facts, Some(step)) = (self.facts_and_queue().0, event.step()) else { return };
+        if is_discard(event) {
+            if facts.unit(step).is_some_and(|unit| unit.status == Status::Succeeded) {
+                self.emit(event.clone());
+            }
+            return;
+        }
         let (open, refusal) = match (event, facts.function(step)) {
             (Event::StepAdded(added), Some((_, contract))) => {
                 (key::unit_of(key::parent(step)), StepSpec::parse(added.spec.as_str(), &contract.uses).err())

@@ -12,6 +12,7 @@ use crate::decide::work_queue::WorkQueue;
 use crate::definition::extras::LoadedDefinition;
 use crate::event::Seq;
 use crate::event::working::{Event, Recorded};
+use crate::function::continues_entry;
 use crate::key::Key;
 use crate::state::run_state::RunState;
 use crate::stop::is_stopped;
@@ -135,14 +136,16 @@ impl<'a> Simulation<'a> {
         true
     }
 
-    /// True if event `seq` started or redrove the recorded run, and a command came before its next decision.
+    /// True if event `seq` started or redrove the recorded run, and a command came before its next decision, or if its
+    /// own command goes on.
     fn is_interrupted(&self, seq: Seq) -> bool {
         let after = |seq: Seq| self.recording.after(seq).map(|recorded| &recorded.event);
-        matches!(
-            (after(seq - 1), after(seq)),
-            (Some(Event::WorkflowStarted(_)), Some(Event::CancelRequested(_) | Event::WorkflowPaused(_)))
-                | (Some(Event::WorkflowRedriven(_)), Some(Event::WorkflowPaused(_)))
-        )
+        after(seq - 1).zip(after(seq)).is_some_and(|(event, next)| continues_entry(event, next))
+            || matches!(
+                (after(seq - 1), after(seq)),
+                (Some(Event::WorkflowStarted(_)), Some(Event::CancelRequested(_) | Event::WorkflowPaused(_)))
+                    | (Some(Event::WorkflowRedriven(_)), Some(Event::WorkflowPaused(_)))
+            )
     }
 
     fn exceeds_budget(&self) -> bool {

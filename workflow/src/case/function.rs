@@ -95,7 +95,9 @@ impl World<'_> {
         // A rejection only means that an earlier entry has ended the activation.
         match result {
             Ok(entries) => {
-                entries.into_iter().for_each(|entry| drop(self.send_to_run(at, UpdateFunction { token, entry })));
+                for (entry, details) in entries {
+                    drop(self.send_to_run(at, UpdateFunction { token, entry, details }));
+                }
             }
             Err(error) => drop(self.send_to_run(at, Fail { token, error, unknown: false })),
         }

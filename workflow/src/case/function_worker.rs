@@ -10,7 +10,7 @@ use serde_json::{Value as Json, json};
 
 use super::file::Case;
 use crate::command::run::Run;
-use crate::command::update_function::FunctionEntry;
+use crate::command::update_function::{EntryDetails, FunctionEntry};
 use crate::event::working::StepAdded;
 use crate::event::{Queue, Seq, TaskError};
 use crate::key::{self, Key};
@@ -39,7 +39,7 @@ pub fn with_workers(case: Case, workers: &[Arc<dyn FunctionWorker>]) -> Case {
 }
 
 /// The entries of the code, or its failure.
-pub(super) type CodeResult = Result<Vec<FunctionEntry>, TaskError>;
+pub(super) type CodeResult = Result<Vec<(FunctionEntry, EntryDetails)>, TaskError>;
 
 /// The code of one activation in a worker.
 #[derive(Debug)]
@@ -71,6 +71,8 @@ struct Entry {
     error_code: String,
     error_message: String,
     cause: String,
+    seen: Option<Seq>,
+    label: Option<String>,
 }
 
 impl Coroutine {
@@ -125,14 +127,14 @@ impl Drop for Coroutine {
 }
 
 impl Entry {
-    fn decode(self) -> Result<FunctionEntry, String> {
+    fn decode(self) -> Result<(FunctionEntry, EntryDetails), String> {
         let step = Key::from(self.step);
         let parse = |text: Option<String>| {
             let parsed = text.as_deref().map(Payload::parse).transpose();
             parsed.map_err(|error| format!("invalid JSON for {step:.200}: {error}"))
         };
         let (spec, payload) = (parse(self.spec)?.unwrap_or_default(), parse(self.payload)?);
-        Ok(match self.action.as_str() {
+        let entry = match self.action.as_str() {
             "add" => FunctionEntry::Add(StepAdded { step, spec, input: payload }),
             "cancel" => FunctionEntry::Cancel(step),
             "return" => FunctionEntry::Return(step, payload.unwrap_or_default()),
@@ -142,7 +144,8 @@ impl Entry {
                 FunctionEntry::Fail(step, TaskError { details: payload, ..error })
             }
             action => return Err(format!("the action `{action:.100}`, but tests allow add, cancel, return and fail")),
-        })
+        };
+        Ok((entry, EntryDetails { seen: self.seen, label: self.label }))
     }
 }
 
@@ -158,6 +161,7 @@ fn encode_step(run: &Run, key: &str, spec: Option<&str>, result: Option<&Unit>) 
         "error_code": error.map(|error| &error.code),
         "error_message": error.map(|error| &error.message),
         "unknown": result.map(|unit| run.state().has_unknown_outcome(key, unit)),
+        "is_revocable": result.is_some_and(|unit| run.state().tables.is_revocable(run.state(), key, unit)).then_some(true),
     });
     if let Some(fields) = step.as_object_mut() {
         fields.retain(|_, value| !value.is_null());

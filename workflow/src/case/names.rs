@@ -17,8 +17,16 @@ use crate::value::pointer::join;
 /// The name that stands for the workflow itself where an event line would name a step.
 const WORKFLOW: &str = "(workflow)";
 /// Prefixes of the event types whose lines have a step as their second word.
-const ABOUT_STEPS: [&str; 7] =
-    ["Step", "Timer", "RetryScheduled", "Compensation", "Handler", "SignalConsumed", "StaleResultIgnored"];
+const ABOUT_STEPS: [&str; 8] = [
+    "Step",
+    "Timer",
+    "RetryScheduled",
+    "Compensation",
+    "Handler",
+    "SignalConsumed",
+    "SignalReturned",
+    "StaleResultIgnored",
+];
 
 /// The names that the workflow documents declare. The list of tasks is complete, because even a task that an expression
 /// selects must be declared.

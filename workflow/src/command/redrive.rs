@@ -10,7 +10,7 @@ use crate::decide::step_name;
 use crate::event::working::{Event, TimerFired, WorkflowRedriven};
 use crate::event::{RedriveAction, Seq};
 use crate::failpoint::{self, Failpoint};
-use crate::function::{function_of, is_activation};
+use crate::function::{STEP_CANCELLED, function_of, is_activation, is_added};
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::{Execution, RunStatus, Status, Unit};
 use crate::value::Payload;
@@ -238,6 +238,12 @@ pub(super) fn reopened(state: &Execution, top: &str) -> Vec<Key> {
         let stays = match unit.status {
             Status::Succeeded => !failpoint::is_active(Failpoint::RedriveSucceeded),
             Status::Skipped => true,
+            // The signal may have had an effect elsewhere since.
+            Status::Failed
+                if is_added(&key) && unit.opened && is_cancelled(unit) && state.has_returned_signal(&key) =>
+            {
+                true
+            }
             Status::Failed => unit.handled && !functions.is_last_failure(&key, unit),
             Status::Cancelled => functions.is_replaced(&key, unit),
             Status::Suspended => &*key != top,
@@ -251,6 +257,10 @@ pub(super) fn reopened(state: &Execution, top: &str) -> Vec<Key> {
         }
     }
     out
+}
+
+fn is_cancelled(unit: &Unit) -> bool {
+    unit.error.as_ref().is_some_and(|error| error.code == STEP_CANCELLED)
 }
 
 /// The first events of the newest step and the newest activation of each function.

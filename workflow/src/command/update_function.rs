@@ -1,5 +1,7 @@
 //! The command with which a function's code changes its run. Repeating an entry has no further effect.
 
+use serde_json::{Map, Value as Json};
+
 use crate::command::run::Run;
 use crate::command::{Command, CommandContext, Complete, Refusal, Token};
 use crate::decide::facts::Facts;
@@ -10,7 +12,7 @@ use crate::event::working::{
 };
 use crate::event::{CloseReason, Seq, TaskError, UncertainReason};
 use crate::function::spec::{AddedKind, StepSpec, require};
-use crate::function::{function_of, is_activation, is_added};
+use crate::function::{STEP_CANCELLED, function_of, is_activation, is_added};
 use crate::key::{self, Key, iteration_key};
 use crate::state::{Status, Unit};
 use crate::value::Payload;
@@ -19,6 +21,8 @@ use crate::value::Payload;
 const OPEN_STEPS_MAX: u32 = 10_000;
 /// Maximum scopes around a step.
 const DEPTH_MAX: usize = 8;
+/// A longer label is cut.
+const LABEL_BYTES_MAX: usize = 256;
 
 /// One change that the code asks for.
 #[derive(Clone, Debug)]
@@ -39,6 +43,15 @@ pub enum FunctionEntry {
     Restart,
 }
 
+/// The optional fields of an entry. A run under older rules than 3 ignores them.
+#[derive(Clone, Debug, Default)]
+pub struct EntryDetails {
+    /// The last result that the code has received. It never gets a later one of a step that this entry ends.
+    pub seen: Option<Seq>,
+    /// The user's key of an added step.
+    pub label: Option<String>,
+}
+
 /// Applies one entry. An invalid one suspends the activation with `FUNCTION_INVALID`.
 ///
 /// The refusal is [`Refusal::NotInFlight`] for any token but the current one, and [`Refusal::NotReady`] during a pause.
@@ -48,6 +61,16 @@ pub struct UpdateFunction<'a> {
     pub token: &'a Token,
     /// The change.
     pub entry: FunctionEntry,
+    /// Its optional fields.
+    pub details: EntryDetails,
+}
+
+impl<'a> UpdateFunction<'a> {
+    /// An entry without optional fields.
+    #[must_use]
+    pub fn new(token: &'a Token, entry: FunctionEntry) -> Self {
+        Self { token, entry, details: EntryDetails::default() }
+    }
 }
 
 impl Run {
@@ -64,15 +87,17 @@ impl Command for UpdateFunction<'_> {
     type Answer = ();
 
     fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
-        let Self { token, entry } = self;
+        let Self { token, entry, details } = self;
         let (run, facts) = context.run_and_facts();
         let (activation, unit) = run.activation_of(token).ok_or(Refusal::NotInFlight)?;
         if facts.state.head.paused && !matches!(entry, FunctionEntry::Park(_) | FunctionEntry::Restart) {
             return Err(Refusal::NotReady);
         }
-        let update = Update { facts, activation, function: key::parent(activation), attempt: unit.attempt };
+        let details = if facts.rules >= 3 { details } else { EntryDetails::default() };
+        let update = Update { facts, activation, function: key::parent(activation), attempt: unit.attempt, details };
         let (subject, event) = match &entry {
             FunctionEntry::Return(scope, output) if &**scope == update.function => {
+                update.discard_unseen_in(scope).into_iter().for_each(|event| context.emit(event));
                 return Complete { token, output: output.clone() }.decide(context).map(drop);
             }
             FunctionEntry::Add(added) => (&*added.step, update.add(added)),
@@ -84,9 +109,16 @@ impl Command for UpdateFunction<'_> {
             FunctionEntry::Restart => (update.function, Ok(Some(update.restart()))),
         };
         let invalid = |reason| Some(update.suspend("FUNCTION_INVALID", format!("{subject:.1000}: {reason}")));
-        if let Some(event) = event.unwrap_or_else(invalid) {
-            context.emit(event);
-        }
+        let discards = match (&entry, &event) {
+            (FunctionEntry::Cancel(step), Ok(None)) => update.revoke(step),
+            (FunctionEntry::Return(scope, _), Ok(Some(_))) => update.discard_unseen_in(scope),
+            (_, Ok(Some(Event::StepAdded(added)))) if is_continuation(added) => {
+                update.discard_unseen_in(update.function)
+            }
+            _ => Vec::new(),
+        };
+        let event = event.unwrap_or_else(invalid);
+        discards.into_iter().chain(event).for_each(|event| context.emit(event));
         Ok(())
     }
 }
@@ -99,6 +131,7 @@ struct Update<'a> {
     activation: &'a Key,
     function: &'a str,
     attempt: u32,
+    details: EntryDetails,
 }
 
 impl<'a> Update<'a> {
@@ -108,6 +141,9 @@ impl<'a> Update<'a> {
         check_segment(step.rsplit('.').next().unwrap_or_default())?;
         require(function_of(step) == Some(self.function), || "it is outside the function".into())?;
         let spec = StepSpec::parse(added.spec.as_str(), &contract.uses)?;
+        require(spec.label.is_none() && !spec.returns_signal, || {
+            "only the node sets `label` and `returns_signal`".into()
+        })?;
         if let Some(recorded) = self.facts.tables.compiled_step(step).map(|compiled| &compiled.spec) {
             let is_same =
                 (recorded.kind, &recorded.target, &recorded.digest) == (spec.kind, &spec.target, &spec.digest);
@@ -131,7 +167,56 @@ impl<'a> Update<'a> {
         if spec.kind == AddedKind::Reply {
             self.check_reply(step, &spec.target)?;
         }
-        Ok(Some(added.clone().into()))
+        Ok(Some(StepAdded { spec: self.with_details(&added.spec, spec.kind), ..added.clone() }.into()))
+    }
+
+    /// The spec to record. Older nodes would refuse a worker's spec with these fields.
+    fn with_details(&self, spec: &Payload, kind: AddedKind) -> Payload {
+        let label = self.details.label.as_deref().map(|label| &label[..label.floor_char_boundary(LABEL_BYTES_MAX)]);
+        let returns_signal = self.details.seen.is_some() && kind == AddedKind::Await;
+        let added = [("label", label.map(Json::from)), ("returns_signal", returns_signal.then_some(Json::Bool(true)))];
+        let mut added = added.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).peekable();
+        let fields = added.peek().and_then(|_| serde_json::from_str::<Map<_, _>>(spec.as_str()).ok());
+        let Some(mut fields) = fields else { return spec.clone() };
+        fields.extend(added);
+        Payload::stored(&Json::from(fields).to_string())
+    }
+
+    fn unseen(&self, step: &str) -> Option<&'a Unit> {
+        self.facts.unit(step).filter(|unit| {
+            unit.status == Status::Succeeded && self.details.seen.is_some_and(|seen| unit.done > Some(seen))
+        })
+    }
+
+    fn is_revocable(&self, step: &str) -> bool {
+        self.unseen(step).is_some_and(|unit| self.facts.tables.is_revocable(self.facts.state, step, unit))
+    }
+
+    /// Takes back the result of a cancelled step, if the code has not seen it and it has only waited.
+    fn revoke(&self, step: &Key) -> Vec<Event> {
+        if self.is_revocable(step) && !self.facts.is_stopped(key::parent(step)) {
+            self.discard(step)
+        } else {
+            Vec::new()
+        }
+    }
+
+    /// Discards the results that the code has not seen when it ends their scope.
+    fn discard_unseen_in(&self, scope: &str) -> Vec<Event> {
+        let seen = self.details.seen.unwrap_or(Seq::MAX);
+        let unseen = self.facts.tables.results_since(self.function, seen).filter(|link| {
+            key::parent(&link.step) == scope && self.unseen(&link.step).is_some_and(|it| it.done == Some(link.seq))
+        });
+        unseen.flat_map(|link| self.discard(&link.step)).collect()
+    }
+
+    /// Returns the step's unused signals. The failure also makes an open item of a keyed one.
+    fn discard(&self, step: &Key) -> Vec<Event> {
+        let mut unused = self.facts.tables.unused_signals(self.facts.state, step);
+        unused.sort_unstable_by_key(|signal| signal.signal_seq);
+        let failure =
+            self.is_revocable(step).then(|| StepFailed { step: step.clone(), error: cancelled(), handled: true });
+        unused.into_iter().map(Event::from).chain(failure.map(Event::from)).collect()
     }
 
     fn check_reply(&self, step: &str, wait: &str) -> Result<(), String> {
@@ -181,7 +266,7 @@ impl<'a> Update<'a> {
     }
 
     fn cancel(&self, step: &Key) -> Decision {
-        let error = Some(TaskError::permanent("STEP_CANCELLED", "the function has cancelled the step"));
+        let error = Some(cancelled());
         let closing = StepClosing { step: step.clone(), reason: CloseReason::Cancelled, output: None, error };
         Ok(self.open_step(step)?.map(|_| closing.into()))
     }
@@ -243,6 +328,16 @@ impl<'a> Update<'a> {
         let error = TaskError::permanent(code, message);
         StepAttemptFailed { step: self.activation.clone(), attempt: self.attempt, error, unknown: false }.into()
     }
+}
+
+fn cancelled() -> TaskError {
+    TaskError::permanent(STEP_CANCELLED, "the function has cancelled the step")
+}
+
+fn is_continuation(added: &StepAdded) -> bool {
+    let spec = added.spec.as_str();
+    spec.contains("continue_as_new")
+        && serde_json::from_str::<StepSpec>(spec).is_ok_and(|spec| spec.kind == AddedKind::ContinueAsNew)
 }
 
 fn check_segment(segment: &str) -> Result<(), String> {

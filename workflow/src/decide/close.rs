@@ -16,7 +16,7 @@ use super::events::timer;
 use super::{Outcome, Role, Walk, WalkResult, next};
 use crate::collect::CollectTree;
 use crate::decide::facts::Facts;
-use crate::event::working::{StepAttemptUncertain, StepCancelled};
+use crate::event::working::{SignalReturned, StepAttemptUncertain, StepCancelled};
 use crate::event::{Seq, UncertainReason};
 use crate::failpoint::{self, Failpoint};
 use crate::key::{self, GRACE, Key, ROOT};
@@ -28,6 +28,8 @@ const GRACE_MS: u64 = 30_000;
 /// Tracks the units inside a closing block or step that still have to be stopped, cancelled or compensated.
 #[derive(Debug, Default)]
 pub(crate) struct CloseProgress {
+    /// The signals that the stopped steps of a function return.
+    returns: Option<VecDeque<SignalReturned>>,
     /// Open units to examine, by the sequence number of their first event.
     open: BTreeMap<Seq, Key>,
     /// Units that the closing waits for, and that produced no event when last examined.
@@ -102,6 +104,13 @@ impl Walk<'_> {
 
     fn settle_with(&mut self, top: &str, settling: &mut CloseProgress) -> WalkResult<Option<Outcome>> {
         let Some(closing) = self.facts.state.closings.get(top) else { return Ok(None) };
+        let returns = settling.returns.get_or_insert_with(|| self.facts.signals_to_return(top, closing.reason));
+        while let Some(returned) = returns.front() {
+            if self.tables.taken_signals.contains(&returned.step) {
+                return next(returned.clone());
+            }
+            returns.pop_front();
+        }
         let waiting = self.stop(top, settling)?;
         if self.undos_below(settling)? || waiting {
             return Ok(None);

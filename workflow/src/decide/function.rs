@@ -1,15 +1,17 @@
 //! The blocks of a durable function (L17). Unlike those of a document, they do not end when all steps are resolved.
 
+use std::collections::VecDeque;
+
 use super::block::violation;
 use super::events::{closing_failed, closing_unsuccessfully, closing_with_output};
 use super::facts::bounded;
 use super::{Walk, WalkResult, next};
 use crate::decide::facts::Facts;
 use crate::definition::function::{FunctionCall, FunctionContract};
-use crate::event::working::{StepCancelled, StepScheduled};
+use crate::event::working::{SignalReturned, StepCancelled, StepScheduled};
 use crate::event::{CloseReason, Queue, TaskError};
 use crate::function::spec::AddedKind;
-use crate::function::{INLINE, activation_key, function_of, name_of};
+use crate::function::{INLINE, activation_key, function_of, is_added, name_of};
 use crate::key::{self, COMPENSATE, ROOT};
 use crate::state::{Status, Work};
 use crate::value::{Payload, Value};
@@ -65,7 +67,8 @@ impl Walk<'_> {
         let steps = self.tables.added_to(path).filter_map(|key| Some((self.unit(&key)?, key)));
         let first = steps.filter(|(unit, _)| unit.is_resolved()).min_by_key(|(unit, _)| unit.done);
         let Some((unit, key)) = first else { return Ok(()) };
-        let Some(value) = unit.output.as_ref().filter(|_| unit.status == Status::Succeeded) else {
+        let Some(value) = unit.output.as_ref().filter(|_| matches!(unit.status, Status::Succeeded | Status::Skipped))
+        else {
             return next(closing_unsuccessfully(path, CloseReason::Failed, unit.error.clone()));
         };
         next(match assembled(&format!(r#"{{"value":{value},"winner":"{}"}}"#, name_of(&key))) {
@@ -88,6 +91,24 @@ impl Walk<'_> {
 }
 
 impl Facts<'_> {
+    /// The signals that go back to the buffer when the block `top` closes, oldest first. A failure returns none,
+    /// because a redrive continues the steps that took them.
+    pub(super) fn signals_to_return(&self, top: &str, reason: CloseReason) -> VecDeque<SignalReturned> {
+        if self.extras.functions.is_empty() || self.function(top).is_none() {
+            return VecDeque::new();
+        }
+        let stopped = match reason {
+            CloseReason::Cancelled if is_added(top) => vec![key::Key::from(top)],
+            CloseReason::Done => {
+                self.tables.added_to(top).filter(|step| self.unit(step).is_some_and(|it| !it.is_resolved())).collect()
+            }
+            _ => Vec::new(),
+        };
+        let mut unused = Vec::from_iter(stopped.iter().flat_map(|step| self.tables.unused_signals(self.state, step)));
+        unused.sort_unstable_by_key(|signal| signal.signal_seq);
+        unused.into()
+    }
+
     /// The output of an added step that only records a value.
     pub(super) fn added_value(&self, key: &str) -> Option<Payload> {
         self.tables.added_kind(key).filter(|kind| kind.is_value())?;

@@ -192,6 +192,9 @@ impl Walk<'_> {
         if unit.is_some_and(|unit| unit.status == Status::Suspended) {
             return Ok(());
         }
+        if self.rules >= 3 && self.tables.compiled_step(key).is_some_and(|it| it.spec.is_skipped()) {
+            return next(StepSkipped { step: key.clone(), reason: SkipReason::When });
+        }
         if let Some(value) = self.added_value(key) {
             return next(succeeded(key, 1, Some(value)));
         }

@@ -128,14 +128,8 @@ impl SignalMatcher {
         }
         let mut due = Vec::new();
         match &recorded.event {
-            Event::SignalReceived(e) => {
-                if let Some(untaken) = &mut self.untaken {
-                    untaken.entry(e.signal.clone()).or_default().insert(recorded.seq);
-                }
-                if !self.unknown || self.waits.is_some() {
-                    due.extend(self.offer(facts, recorded.seq, 0));
-                }
-            }
+            Event::SignalReceived(_) => due.extend(self.buffered(facts, recorded.seq)),
+            Event::SignalReturned(e) => due.extend(self.buffered(facts, e.signal_seq)),
             Event::SignalConsumed(e) => self.took(&e.step, e.signal_seq),
             Event::HandlerStarted(e) => self.taken_by_handler(&e.step),
             Event::StepClosing(_) => self.stop(facts, &mut due),
@@ -148,6 +142,14 @@ impl SignalMatcher {
             }
         }
         due
+    }
+
+    /// Adds a signal of the buffer. Returns the wait that can consume it now.
+    fn buffered(&mut self, facts: &Facts<'_>, seq: Seq) -> Option<Key> {
+        if let Some(untaken) = &mut self.untaken {
+            untaken.entry(facts.state.signals.get(&seq)?.signal.clone()).or_default().insert(seq);
+        }
+        if self.unknown && self.waits.is_none() { None } else { self.offer(facts, seq, 0) }
     }
 
     fn knows(&self, key: &Key) -> bool {

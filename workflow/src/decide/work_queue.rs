@@ -139,6 +139,10 @@ impl WorkQueue {
             Event::SignalReceived(_) | Event::CancelRequested(_) | Event::WorkflowTimeoutReached(_) => {
                 self.add(facts, Node::Root);
             }
+            Event::SignalReturned(e) => {
+                self.add(facts, Node::Root);
+                self.add_around(facts, &e.step);
+            }
             Event::CompensationFailed(e) => self.add_undo(facts, &e.step),
             Event::HandlerStarted(e) => self.add_block(facts, &e.step),
             Event::HandlerFinished(_) => {

@@ -44,7 +44,7 @@ events_with_step! {
     SignalConsumed StaleResultIgnored CompensationStarted CompensationFailed CompensationCompleted HandlerStarted
     HandlerFinished
     @newer
-    StepAdded ItemCorrected
+    StepAdded ItemCorrected SignalReturned
 }
 
 impl Event {
@@ -65,6 +65,7 @@ impl Event {
             Self::RetryScheduled(e) => format!("next={}", e.next_attempt),
             Self::SignalReceived(e) => e.signal.clone(),
             Self::SignalConsumed(e) => format!("signal_seq={}", e.signal_seq),
+            Self::SignalReturned(e) => format!("signal_seq={}", e.signal_seq),
             Self::StaleResultIgnored(e) => e.outcome.as_str().to_owned(),
             Self::HandlerFinished(e) => code(e.error.as_ref()),
             Self::WorkflowCreated(e) => format!("run={}", e.run),

@@ -77,6 +77,10 @@ pub(crate) struct StepSpec {
     pub digest: String,
     pub source: String,
     excerpt: String,
+    /// The user's key, of which the step's key has only a hash.
+    pub label: Option<String>,
+    /// True for a wait whose signal goes back to the buffer if it has no effect.
+    pub returns_signal: bool,
     /// The worker's build, if its code agrees with all finished blocks.
     pub build_id: String,
     /// The time of a `value` in the origin of a rerun.
@@ -149,6 +153,17 @@ impl StepSpec {
         Ok(spec)
     }
 
+    /// True if the step only waits, records a value or contains others.
+    pub(crate) fn is_passive(&self) -> bool {
+        let waits = matches!(self.kind, AddedKind::Await | AddedKind::Sleep | AddedKind::SleepUntil);
+        waits || self.kind == AddedKind::Value || self.kind.is_block() && self.compensate.is_none()
+    }
+
+    /// True for the record of a late step that the code has skipped.
+    pub(crate) fn is_skipped(&self) -> bool {
+        self.kind == AddedKind::Value && self.digest == "skipped"
+    }
+
     fn is_built_in(&self) -> bool {
         self.kind == AddedKind::Task && BUILT_IN_TASKS.contains(&self.target.as_str())
     }
@@ -181,6 +196,7 @@ impl StepSpec {
         for (field, is_set, is_allowed) in [
             ("execution", self.execution.is_some(), is(AddedKind::Signal)),
             ("key", self.key.is_some(), waits),
+            ("returns_signal", self.returns_signal, waits),
             ("ms", self.ms.is_some(), sleeps),
             ("language", self.language.is_some(), is(AddedKind::Task) && !self.is_built_in()),
             ("timeout_ms", self.timeout_ms.is_some(), is_task || waits),

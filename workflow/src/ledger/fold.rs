@@ -208,6 +208,9 @@ impl LedgerFold {
                 self.signals.insert(self.last.seq, signal);
             }
             Event::SignalConsumed(event) => self.take_signal(Some(event.signal_seq), &event.step),
+            Event::SignalReturned(event) => {
+                self.signals.entry(event.signal_seq).and_modify(|signal| signal.receiver = None);
+            }
             Event::HandlerStarted(event) => {
                 self.take_signal(key::signal_of_handler(&event.step), &event.step);
                 self.failure_handlers.extend(event.failure.as_ref().map(|_| event.step.clone()));

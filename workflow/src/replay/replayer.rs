@@ -12,7 +12,7 @@ use crate::definition::Definition;
 use crate::definition::extras::{DefinitionExtras, LoadedDefinition, StepRef};
 use crate::event::Seq;
 use crate::event::working::{Event, Recorded};
-use crate::function::{is_activation, is_added};
+use crate::function::{continues_entry, is_activation, is_added, is_discard};
 use crate::state::Status;
 use crate::state::delay::START_TIMER;
 use crate::state::run_state::RunState;
@@ -88,7 +88,9 @@ pub(crate) fn replay(
         // Skip the events up to `WorkflowStarted` or the start timer, because the start command writes them all.
         let has_started = state.head.started_at_ms.is_some() || state.timer_runs(START_TIMER);
         let replaces_child = matches!(&recorded.event, Event::StepScheduled(e) if child::is_replacement(e, &state));
-        if has_started && !replaces_child && !again.is_delivery_by_key(&state, recorded) {
+        let previous = history[..expected as usize - 1].last();
+        let is_in_entry = previous.is_some_and(|previous| continues_entry(&previous.event, &recorded.event));
+        if has_started && !replaces_child && !is_in_entry && !again.is_delivery_by_key(&state, recorded) {
             let follows = |decided: Option<Event>, recorded| {
                 follows(decided.map(|decided| as_emitted(decided, created.rules, &state, recorded)), recorded)
             };
@@ -309,7 +311,7 @@ fn may_be_command(event: &Event) -> bool {
     match event {
         Event::StepSucceeded(_) | Event::StepAttemptFailed(_) | Event::StepAttemptUncertain(_) => true,
         Event::StepClosing(closing) => is_added(&closing.step),
-        Event::StepFailed(failed) => is_activation(&failed.step),
-        _ => false,
+        Event::StepFailed(failed) if is_activation(&failed.step) => true,
+        event => is_discard(event),
     }
 }

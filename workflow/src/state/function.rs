@@ -38,6 +38,14 @@ pub struct AddedStep {
     compiled: OnceLock<Option<Arc<CompiledStep>>>,
 }
 
+impl AddedStep {
+    /// The key that the code has given the step.
+    #[must_use]
+    pub fn label(&self) -> Option<String> {
+        serde_json::from_str::<StepSpec>(&self.spec).ok()?.label
+    }
+}
+
 impl PartialEq for AddedStep {
     fn eq(&self, other: &Self) -> bool {
         (self.seq, &self.spec, &self.input) == (other.seq, &other.spec, &other.input)
@@ -62,7 +70,8 @@ impl HasPayloads for AddedStep {
 }
 
 /// `main.a@1.b@1` → `main.a@1/b@1`, so that a scan finds the direct steps of a scope and nothing below them.
-fn row_key(unit: &str) -> String {
+#[must_use]
+pub fn row_key(unit: &str) -> String {
     let unit = unit.strip_prefix(COMPENSATE).unwrap_or(unit);
     format!("{}/{}", key::parent(unit), key::last_segment(unit).id)
 }
@@ -136,6 +145,13 @@ impl NewerTables {
         self.ready_inline.with_prefix(format!("{function}/")).map(|(_, step)| step)
     }
 
+    /// The links after a cursor, in history order. Their results may have been taken back since.
+    pub(crate) fn results_since<'a>(&'a self, function: &'a str, cursor: Seq) -> impl Iterator<Item = &'a ResultLink> {
+        let newest = self.functions.get(function).map_or(0, |row| row.last_result);
+        let after = move |seq| if seq < newest { self.result_after(function, seq) } else { None };
+        std::iter::successors(after(cursor), move |link| after(link.seq))
+    }
+
     pub(crate) fn result_after(&self, function: &str, seq: Seq) -> Option<&ResultLink> {
         self.results.get(&*format!("{function}/{seq}"))
     }
@@ -191,7 +207,10 @@ impl RunState {
                 self.index_step(step);
                 // A failed iteration fails its `repeat`, and only that is a result.
                 let has_failed = matches!(event, Event::StepFailed(_)) && key::last_segment(step).iteration.is_none();
-                if has_failed || matches!(event, Event::StepSucceeded(_)) {
+                if matches!(event, Event::StepSkipped(_)) {
+                    self.base.with_unit(step, |unit| unit.output = Some(Payload::null()));
+                }
+                if has_failed || matches!(event, Event::StepSucceeded(_) | Event::StepSkipped(_)) {
                     self.link_result(step, recorded.seq);
                 }
             }

@@ -37,10 +37,9 @@ impl RunState {
 
     /// The results after a cursor, in history order.
     pub fn results_after<'a>(&'a self, function: &'a str, cursor: Seq) -> impl Iterator<Item = (&'a Key, &'a Unit)> {
-        let newest = self.newest_cursor(function);
-        let after = move |seq| if seq < newest { self.tables.result_after(function, seq) } else { None };
-        // A redrive may have taken a result back.
-        std::iter::successors(after(cursor), move |link| after(link.seq))
+        // A redrive or a cancel may have taken a result back.
+        self.tables
+            .results_since(function, cursor)
             .filter_map(|link| Some((&link.step, self.unit(&link.step).filter(|unit| unit.done == Some(link.seq))?)))
     }
 

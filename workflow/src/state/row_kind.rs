@@ -84,4 +84,6 @@ row_kinds! {
     SampledScope = 22,
     /// A late result or a settlement.
     LedgerNote = 23,
+    /// A signal that an added wait may return to the buffer.
+    TakenSignal = 24,
 }

@@ -13,6 +13,7 @@ use crate::state::envelope::HasPayloads;
 use crate::state::function::{AddedStep, FunctionRow, ResultLink};
 use crate::state::row_kind::working::RowKind;
 use crate::state::rows::{ReadRows, RowChange};
+use crate::state::taken_signals::TakenSignal;
 
 /// The key of the row that marks a run's input as corrected.
 pub(crate) const CORRECTED_INPUT: &str = "input";
@@ -70,6 +71,8 @@ newer_tables! {
     Correction => corrections: Table<Seq>,
     /// The scope of the newest nested step by `FUNCTION/NAME.NAME…`.
     SampledScope => sampled_scopes: Table<Key>,
+    /// The signals that added waits have taken and may return, by wait.
+    TakenSignal => taken_signals: Table<TakenSignal>,
 }
 
 impl HasPayloads for Seq {}
@@ -101,6 +104,7 @@ impl From<Execution> for RunState {
 impl RunState {
     /// Applies one event of the history.
     pub fn evolve(&mut self, recorded: &Recorded) {
+        self.evolve_taken_signals(&recorded.event);
         self.base.apply(recorded);
         self.evolve_functions(recorded);
         if matches!(&recorded.event, Event::WorkflowRedriven(event) if event.input.is_some()) {

@@ -1,7 +1,8 @@
 //! Functions whose code is a script of entries.
 
-use crate::command::fixture::TestRun;
+use crate::command::fixture::{TestRun, start};
 use crate::command::migrate::Migrate;
+use crate::command::start::StartRun;
 use crate::command::update_function::{FunctionEntry, UpdateFunction};
 use crate::command::{Cancel, Complete, Redrive, Refusal, Token, Uncertain};
 use crate::document::Format;
@@ -14,6 +15,7 @@ use crate::value::Payload;
 
 mod random;
 mod recovery;
+mod signals;
 
 const MAIN: &str = "
 tasks: {t: {version: 1.0.0}, undo: {version: 1.0.0}}
@@ -34,9 +36,14 @@ fn adding(step: &str, spec: &str, input: &str) -> FunctionEntry {
 }
 
 fn activated() -> TestRun {
-    let mut run = TestRun::start(MAIN);
+    let mut run = started(MAIN);
     run.dispatch("main.@1");
     run
+}
+
+/// A run under the newest rules.
+fn started(body: &str) -> TestRun {
+    TestRun::start_with(body, "x", StartRun::new(start()))
 }
 
 impl TestRun {
@@ -45,7 +52,7 @@ impl TestRun {
     }
 
     fn update(&mut self, entry: FunctionEntry) -> &mut Self {
-        self.handle(UpdateFunction { token: &self.token(), entry });
+        self.handle(UpdateFunction::new(&self.token(), entry));
         self
     }
 
@@ -91,6 +98,15 @@ fn compensation_runs_even_if_input_and_output_exceed_a_payload() {
 }
 
 #[test]
+fn skipped_step_has_that_status_and_a_null_result() {
+    let mut run = activated();
+    run.add("main.fraud@1", r#"{"kind":"value","digest":"skipped"}"#);
+    let results = run.run.state().results_after("main", 0).map(|(_, unit)| (unit.status, unit.output.clone()));
+    assert_eq!(Vec::from_iter(results), [(Status::Skipped, Some(Payload::null()))]);
+    assert_eq!(run.returns("main", "1").output(), "1");
+}
+
+#[test]
 fn exported_history_with_null_inputs_replays() {
     let mut run = activated();
     run.add("main.a@1", r#"{"kind":"inline"}"#).update(adding("main.b@1", TASK, "null")).returns("main", "null");
@@ -104,7 +120,7 @@ fn only_the_current_dispatch_can_update_or_finish() {
     let token = &run.token();
     run.handle(Uncertain { token, reason: UncertainReason::WorkerLost });
     run.dispatch("main.@1");
-    let refused = run.run.handle(0, UpdateFunction { token, entry: adding("main.a@1", TASK, "1") });
+    let refused = run.run.handle(0, UpdateFunction::new(token, adding("main.a@1", TASK, "1")));
     assert_eq!(refused.unwrap_err(), Refusal::NotInFlight.into());
     assert!(!run.handle(Complete { token, output: json("1") }).accepted);
     assert_eq!(run.returns("main", "2").output(), "2");

@@ -131,6 +131,8 @@ impl SpanBuilder {
                 }
                 self.close(&key, Outcome::Success("succeeded", event.output.as_ref()));
             }
+            // A cancel has taken back a result, whose span has ended.
+            Event::StepFailed(event) if event.error.code == "STEP_CANCELLED" && !self.open.contains_key(&key) => {}
             Event::StepFailed(event) => self.close(&key, Outcome::failed(&event.error)),
             Event::CompensationFailed(event) => self.close(&key, Outcome::failed(&event.error)),
             Event::StepSkipped(_) => self.close(&key, Outcome::Neutral("skipped")),

@@ -213,7 +213,7 @@ fn span_of_an_added_step_has_its_source_line() {
     let token = &case.run.state().current_activation("main").unwrap().token.parse().unwrap();
     let spec = Payload::stored(r#"{"kind":"value","source":"order.py:12"}"#);
     let entry = FunctionEntry::Add(StepAdded { step: "main.now@1".into(), spec, input: None });
-    case.send(0, UpdateFunction { token, entry });
+    case.send(0, UpdateFunction::new(token, entry));
     let span = case.spans(&case.history).concat().into_iter().find(|span| span.name == "step main.now").unwrap();
     for attribute in [KeyValue::new("code.file.path", "order.py"), KeyValue::new("code.line.number", 12)] {
         assert!(span.attributes.contains(&attribute), "{span:?}");

@@ -5,7 +5,7 @@
 
 use workflow::case;
 use workflow::event::TaskError;
-use workflow::internal::working::{Event, Recorded};
+use workflow::internal::working::{Event, Recorded, function_of};
 
 use super::wording;
 
@@ -17,7 +17,8 @@ pub(crate) fn details(recorded: &Recorded) -> String {
         Event::StepAdded(e) => {
             let spec: serde_json::Value = serde_json::from_str(e.spec.as_str()).unwrap_or_default();
             let words = ["kind", "target", "source"].into_iter().filter_map(|field| spec[field].as_str());
-            words.collect::<Vec<_>>().join(" ")
+            let label = spec["label"].as_str().map(|label| format!("; key {label:?}"));
+            words.collect::<Vec<_>>().join(" ") + &label.unwrap_or_default()
         }
         Event::StepDispatched(e) => match e.deadline_ms {
             Some(deadline_ms) => format!("{}, times out {}", wording::dispatched_to(&e.worker_id), until(deadline_ms)),
@@ -41,6 +42,7 @@ pub(crate) fn details(recorded: &Recorded) -> String {
         }),
         Event::RetryScheduled(e) => format!("in {}", case::duration(e.delay_ms)),
         Event::TimerStarted(e) => until(e.fire_at_ms),
+        Event::StepSkipped(e) if function_of(&e.step).is_some() => "the run had passed this new step".to_owned(),
         Event::StepSkipped(e) => wording::skipped(e.reason.as_str()),
         Event::CancelRequested(e) => e.reason.clone(),
         Event::CompensationStarted(e) => e.reason.as_str().to_owned(),

@@ -5,6 +5,7 @@ use proptest::prelude::*;
 use super::*;
 use crate::backtest::backtest;
 use crate::command::run::Run;
+use crate::command::update_function::EntryDetails;
 use crate::command::{Command, DispatchTask, Fail, Pause, Resume, SendSignal, TimerDue};
 use crate::event::working::Event;
 use crate::function::{function_of, is_activation, is_added};
@@ -13,7 +14,7 @@ use crate::state::Unit;
 use crate::state::function::awaited_signal;
 use crate::state::run_state::RunState;
 
-const SPECS: [&str; 13] = [
+const SPECS: [&str; 14] = [
     TASK,
     PAY,
     r#"{"kind":"inline"}"#,
@@ -23,6 +24,7 @@ const SPECS: [&str; 13] = [
     r#"{"kind":"await","target":"go","timeout_ms":5,"suspend":true}"#,
     r#"{"kind":"sleep","ms":5}"#,
     r#"{"kind":"publish"}"#,
+    r#"{"kind":"value","digest":"skipped"}"#,
     r#"{"kind":"scope","deadline_ms":50}"#,
     r#"{"kind":"scope","compensate":{"kind":"task","target":"undo"}}"#,
     r#"{"kind":"race"}"#,
@@ -46,7 +48,8 @@ impl TestRun {
         while batch.unfinished {
             self.history.append(&mut batch.events);
             let (state, results) = (self.run.state().clone(), self.run.results().clone());
-            self.run = Run::stored(self.run.definition().clone(), "x", state, results, true).with_rules(1);
+            self.run =
+                Run::stored(self.run.definition().clone(), "x", state, results, true).with_rules(self.run.rules());
             batch = self.run.proceed(self.now_ms);
         }
         self.history.append(&mut batch.events);
@@ -75,9 +78,12 @@ impl TestRun {
             3 => FunctionEntry::Park(self.run.state().newest_cursor(&function)),
             _ => adding(&format!("{scope}.s@{}", self.history.len()), SPECS[choice % SPECS.len()], "1"),
         };
-        self.attempt(UpdateFunction { token, entry: entry.clone() });
+        let results = Vec::from_iter(self.run.state().tables.results_since(&function, 0).map(|link| link.seq));
+        let seen = results.iter().rev().nth(choice % 4).copied().unwrap_or(0);
+        let details = EntryDetails { seen: (!choice.is_multiple_of(7)).then_some(seen), label: None };
+        self.attempt(UpdateFunction { token, entry: entry.clone(), details: details.clone() });
         let events = self.history.len();
-        self.attempt(UpdateFunction { token, entry });
+        self.attempt(UpdateFunction { token, entry, details });
         assert_eq!(self.history.len(), events, "a repeated entry has no effect");
         Some(())
     }
@@ -106,7 +112,7 @@ impl TestRun {
                 self.now_ms = self.now_ms.max(due_ms);
                 self.attempt(TimerDue { timer: &timer });
             }
-            33 => self.attempt(SendSignal { name: "go".into(), payload: json("1"), dedup_id: None }),
+            33 | 38 | 39 => self.attempt(SendSignal { name: "go".into(), payload: json("1"), dedup_id: None }),
             34 if choice.is_multiple_of(3) => self.attempt(Pause),
             34..36 => self.attempt(Resume),
             36 => self.attempt(Redrive { steps: None, action: RedriveAction::ALL[choice % 3], output: None }),
@@ -138,7 +144,7 @@ proptest! {
         place in 0..PLACES.len(),
         actions in prop::collection::vec((0..40_usize, 0..1_000_usize), 0..150),
     ) {
-        let mut run = TestRun::start(&edited(MAIN, "'}]", PLACES[place]));
+        let mut run = started(&edited(MAIN, "'}]", PLACES[place]));
         for (action, choice) in actions {
             run.act(action, choice);
             let state = run.run.state();
@@ -146,6 +152,10 @@ proptest! {
             prop_assert_eq!(run.run.facts(run.now_ms).next_event(), None, "{}", run.lines());
             prop_assert!(state.is_over() || state.head.paused || has_cause(state), "{}", run.lines());
         }
+        let state = run.run.state();
+        let taken: usize = state.units.iter().map(|(_, unit)| unit.taken.len()).sum();
+        let received = run.history.iter().filter(|it| matches!(it.event, Event::SignalReceived(_))).count();
+        prop_assert_eq!(taken + state.signals.len(), received, "{}", run.lines());
         prop_assert_eq!(replay_migrated(run.run.definition(), &[], "x", &run.history).err(), None, "{}", run.lines());
         prop_assert_eq!(backtest(run.run.definition(), "x", &run.history), Ok(Vec::new()), "{}", run.lines());
     }
@@ -156,7 +166,7 @@ proptest! {
         actions in prop::collection::vec((0..40_usize, 0..1_000_usize), 30..150),
         choice in 0..1_000_usize,
     ) {
-        let mut origin = TestRun::start(&edited(MAIN, "'}]", PLACES[place]));
+        let mut origin = started(&edited(MAIN, "'}]", PLACES[place]));
         actions.iter().for_each(|(action, choice)| _ = origin.act(*action, *choice));
         origin.attempt(Cancel { reason: String::new(), force: true });
         let from = origin.pick(choice, |key, _| is_added(key));

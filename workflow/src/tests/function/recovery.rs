@@ -10,7 +10,7 @@ use crate::rerun::plan_rerun;
 impl TestRun {
     pub(super) fn rerun(&self, body: &str, from: &str) -> Result<Self, String> {
         let kept = plan_rerun(self.run.state(), self.run.definition(), &definition(body), from)?.events;
-        Ok(Self::start_with(body, "x", StartRun { kept, ..start_run() }))
+        Ok(Self::start_with(body, "x", StartRun { kept, rules: self.run.rules(), ..start_run() }))
     }
 
     fn call(&mut self, step: &str, spec: &str) -> &mut Self {

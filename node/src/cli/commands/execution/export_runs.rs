@@ -215,7 +215,7 @@ impl Exporter<'_> {
 fn remove_excerpt(event: &mut Box<RawValue>) {
     let mut json: serde_json::Value = serde_json::from_str(event.get()).unwrap_or_default();
     if let Some(spec) = json.get_mut("spec").and_then(serde_json::Value::as_object_mut) {
-        spec.retain(|field, _| !["excerpt", "digest"].contains(&field.as_str()));
+        spec.retain(|field, _| !["excerpt", "digest", "label"].contains(&field.as_str()));
         *event = serde_json::value::to_raw_value(&json).unwrap_or_default();
     }
 }

@@ -89,10 +89,12 @@ pub(super) fn print_table(output: &mut Output, units: &[UnitSummary]) {
 
 /// The reason why a unit waits, or else its error and its child.
 pub(super) fn details(unit: &UnitSummary) -> String {
+    let label = unit.label.as_ref().map(|label| format!("key {label:?}"));
     if let Some(wait) = &unit.wait {
-        return wait.message.clone();
+        return label.map_or_else(|| wait.message.clone(), |label| format!("{label}; {}", wait.message));
     }
     let parts = [
+        label,
         error(unit),
         unit.handled.then(|| "handled".to_owned()),
         unit.outcome_unknown.then(|| "may have taken effect".to_owned()),

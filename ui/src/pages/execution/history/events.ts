@@ -9,8 +9,8 @@ export async function readEvent(run: Run, seq: number, signal: AbortSignal): Pro
   return (await run.get<HistoryPage>("history", { from: seq, limit: 1 }, signal)).events?.at(0);
 }
 
-export function describeSpec({ kind, target, source, excerpt }: StepSpec): string {
-  return [target ? `${kind} ${target}` : kind, source, excerpt].filter(Boolean).join(" · ");
+export function describeSpec({ kind, target, label, source, excerpt }: StepSpec): string {
+  return [target ? `${kind} ${target}` : kind, label && `key ${label}`, source, excerpt].filter(Boolean).join(" · ");
 }
 
 /** The main fields of an event, in one line. */

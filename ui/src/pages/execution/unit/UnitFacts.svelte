@@ -21,7 +21,7 @@
 <dl class="facts">
   {#if spec.data}
     {const { kind, target, source, excerpt } = $derived(spec.data)}
-    {const facts = $derived({ Kind: kind, Target: target, Source: source, "Input excerpt": excerpt })}
+    {const facts = $derived({ Kind: kind, Key: unit.label, Target: target, Source: source, "Input excerpt": excerpt })}
     {#each Object.entries(facts) as [label, text] (label)}
       {#if text}<dt>{label}</dt>
         <dd class="mono">{text}</dd>{/if}

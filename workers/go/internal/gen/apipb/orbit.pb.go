@@ -10518,6 +10518,7 @@ type UnitSummary struct {
 	WorkerId         *string                `protobuf:"bytes,13,opt,name=worker_id,json=workerId,proto3,oneof" json:"worker_id,omitempty"`
 	ChildExecutionId *string                `protobuf:"bytes,14,opt,name=child_execution_id,json=childExecutionId,proto3,oneof" json:"child_execution_id,omitempty"`
 	Wait             *Wait                  `protobuf:"bytes,15,opt,name=wait,proto3" json:"wait,omitempty"`
+	Label            *string                `protobuf:"bytes,16,opt,name=label,proto3,oneof" json:"label,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -10655,6 +10656,13 @@ func (x *UnitSummary) GetWait() *Wait {
 		return x.Wait
 	}
 	return nil
+}
+
+func (x *UnitSummary) GetLabel() string {
+	if x != nil && x.Label != nil {
+		return *x.Label
+	}
+	return ""
 }
 
 type Wait struct {
@@ -18729,7 +18737,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0f_finished_at_ms\";\n" +
 	"\vStatusCount\x12\x16\n" +
 	"\x06status\x18\x01 \x01(\tR\x06status\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xe8\x04\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\x8d\x05\n" +
 	"\vUnitSummary\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\tR\x04step\x12\x16\n" +
@@ -18746,14 +18754,16 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\ttask_name\x18\f \x01(\tH\x02R\btaskName\x88\x01\x01\x12 \n" +
 	"\tworker_id\x18\r \x01(\tH\x03R\bworkerId\x88\x01\x01\x121\n" +
 	"\x12child_execution_id\x18\x0e \x01(\tH\x04R\x10childExecutionId\x88\x01\x01\x12&\n" +
-	"\x04wait\x18\x0f \x01(\v2\x12.orbit.api.v1.WaitR\x04waitB\x13\n" +
+	"\x04wait\x18\x0f \x01(\v2\x12.orbit.api.v1.WaitR\x04wait\x12\x19\n" +
+	"\x05label\x18\x10 \x01(\tH\x05R\x05label\x88\x01\x01B\x13\n" +
 	"\x11_dispatched_at_msB\x11\n" +
 	"\x0f_finished_at_msB\f\n" +
 	"\n" +
 	"_task_nameB\f\n" +
 	"\n" +
 	"_worker_idB\x15\n" +
-	"\x13_child_execution_id\"\xb2\x02\n" +
+	"\x13_child_execution_idB\b\n" +
+	"\x06_label\"\xb2\x02\n" +
 	"\x04Wait\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12\x1e\n" +

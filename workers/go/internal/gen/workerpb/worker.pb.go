@@ -1725,6 +1725,8 @@ type FunctionEntry struct {
 	ErrorCode     string                 `protobuf:"bytes,6,opt,name=error_code,json=errorCode,proto3" json:"error_code,omitempty"`
 	ErrorMessage  string                 `protobuf:"bytes,7,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
 	Cause         string                 `protobuf:"bytes,8,opt,name=cause,proto3" json:"cause,omitempty"`
+	Seen          *uint64                `protobuf:"varint,9,opt,name=seen,proto3,oneof" json:"seen,omitempty"`
+	Label         *string                `protobuf:"bytes,10,opt,name=label,proto3,oneof" json:"label,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1811,6 +1813,20 @@ func (x *FunctionEntry) GetErrorMessage() string {
 func (x *FunctionEntry) GetCause() string {
 	if x != nil {
 		return x.Cause
+	}
+	return ""
+}
+
+func (x *FunctionEntry) GetSeen() uint64 {
+	if x != nil && x.Seen != nil {
+		return *x.Seen
+	}
+	return 0
+}
+
+func (x *FunctionEntry) GetLabel() string {
+	if x != nil && x.Label != nil {
+		return *x.Label
 	}
 	return ""
 }
@@ -1949,6 +1965,7 @@ type FunctionStep struct {
 	ErrorCode     *string                `protobuf:"bytes,6,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
 	ErrorMessage  string                 `protobuf:"bytes,7,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
 	Unknown       bool                   `protobuf:"varint,8,opt,name=unknown,proto3" json:"unknown,omitempty"`
+	IsRevocable   bool                   `protobuf:"varint,9,opt,name=is_revocable,json=isRevocable,proto3" json:"is_revocable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2035,6 +2052,13 @@ func (x *FunctionStep) GetErrorMessage() string {
 func (x *FunctionStep) GetUnknown() bool {
 	if x != nil {
 		return x.Unknown
+	}
+	return false
+}
+
+func (x *FunctionStep) GetIsRevocable() bool {
+	if x != nil {
+		return x.IsRevocable
 	}
 	return false
 }
@@ -2213,7 +2237,7 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\await_ms\x18\a \x01(\x04R\x06waitMs\x12(\n" +
 	"\rjournal_after\x18\b \x01(\tH\x00R\fjournalAfter\x88\x01\x01\x12\x19\n" +
 	"\bbuild_id\x18\t \x01(\tR\abuildIdB\x10\n" +
-	"\x0e_journal_after\"\xf8\x01\n" +
+	"\x0e_journal_after\"\xbf\x02\n" +
 	"\rFunctionEntry\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +
 	"\x04step\x18\x02 \x01(\tR\x04step\x12\x17\n" +
@@ -2223,10 +2247,15 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\n" +
 	"error_code\x18\x06 \x01(\tR\terrorCode\x12#\n" +
 	"\rerror_message\x18\a \x01(\tR\ferrorMessage\x12\x14\n" +
-	"\x05cause\x18\b \x01(\tR\x05causeB\a\n" +
+	"\x05cause\x18\b \x01(\tR\x05cause\x12\x17\n" +
+	"\x04seen\x18\t \x01(\x04H\x02R\x04seen\x88\x01\x01\x12\x19\n" +
+	"\x05label\x18\n" +
+	" \x01(\tH\x03R\x05label\x88\x01\x01B\a\n" +
 	"\x05_specB\n" +
 	"\n" +
-	"\b_payload\"\xd3\x03\n" +
+	"\b_payloadB\a\n" +
+	"\x05_seenB\b\n" +
+	"\x06_label\"\xd3\x03\n" +
 	"\x16UpdateFunctionResponse\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\x04R\trequestId\x12\x18\n" +
@@ -2245,7 +2274,7 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"is_sampled\x18\v \x01(\bR\tisSampledB\x10\n" +
 	"\x0e_journal_afterB\r\n" +
 	"\v_error_codeB\x10\n" +
-	"\x0e_error_message\"\x99\x02\n" +
+	"\x0e_error_message\"\xbc\x02\n" +
 	"\fFunctionStep\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x17\n" +
 	"\x04spec\x18\x02 \x01(\fH\x00R\x04spec\x88\x01\x01\x12\x10\n" +
@@ -2255,7 +2284,8 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\n" +
 	"error_code\x18\x06 \x01(\tH\x02R\terrorCode\x88\x01\x01\x12#\n" +
 	"\rerror_message\x18\a \x01(\tR\ferrorMessage\x12\x18\n" +
-	"\aunknown\x18\b \x01(\bR\aunknownB\a\n" +
+	"\aunknown\x18\b \x01(\bR\aunknown\x12!\n" +
+	"\fis_revocable\x18\t \x01(\bR\visRevocableB\a\n" +
 	"\x05_specB\n" +
 	"\n" +
 	"\b_payloadB\r\n" +

@@ -1885,7 +1885,7 @@ class StatusCount(_message.Message):
     def __init__(self, status: _Optional[str] = ..., count: _Optional[int] = ...) -> None: ...
 
 class UnitSummary(_message.Message):
-    __slots__ = ("key", "step", "status", "attempt", "first_seq", "started_at_ms", "dispatched_at_ms", "finished_at_ms", "error", "handled", "outcome_unknown", "task_name", "worker_id", "child_execution_id", "wait")
+    __slots__ = ("key", "step", "status", "attempt", "first_seq", "started_at_ms", "dispatched_at_ms", "finished_at_ms", "error", "handled", "outcome_unknown", "task_name", "worker_id", "child_execution_id", "wait", "label")
     KEY_FIELD_NUMBER: _ClassVar[int]
     STEP_FIELD_NUMBER: _ClassVar[int]
     STATUS_FIELD_NUMBER: _ClassVar[int]
@@ -1901,6 +1901,7 @@ class UnitSummary(_message.Message):
     WORKER_ID_FIELD_NUMBER: _ClassVar[int]
     CHILD_EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
     WAIT_FIELD_NUMBER: _ClassVar[int]
+    LABEL_FIELD_NUMBER: _ClassVar[int]
     key: str
     step: str
     status: str
@@ -1916,7 +1917,8 @@ class UnitSummary(_message.Message):
     worker_id: str
     child_execution_id: str
     wait: Wait
-    def __init__(self, key: _Optional[str] = ..., step: _Optional[str] = ..., status: _Optional[str] = ..., attempt: _Optional[int] = ..., first_seq: _Optional[int] = ..., started_at_ms: _Optional[int] = ..., dispatched_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., handled: bool = ..., outcome_unknown: bool = ..., task_name: _Optional[str] = ..., worker_id: _Optional[str] = ..., child_execution_id: _Optional[str] = ..., wait: _Optional[_Union[Wait, _Mapping]] = ...) -> None: ...
+    label: str
+    def __init__(self, key: _Optional[str] = ..., step: _Optional[str] = ..., status: _Optional[str] = ..., attempt: _Optional[int] = ..., first_seq: _Optional[int] = ..., started_at_ms: _Optional[int] = ..., dispatched_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., handled: bool = ..., outcome_unknown: bool = ..., task_name: _Optional[str] = ..., worker_id: _Optional[str] = ..., child_execution_id: _Optional[str] = ..., wait: _Optional[_Union[Wait, _Mapping]] = ..., label: _Optional[str] = ...) -> None: ...
 
 class Wait(_message.Message):
     __slots__ = ("reason", "message", "until_ms", "signals", "unmatched", "unmatched_count", "limit", "key")

@@ -300,7 +300,7 @@ class UpdateFunctionRequest(_message.Message):
     def __init__(self, token: _Optional[str] = ..., request_id: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[FunctionEntry, _Mapping]]] = ..., cursor: _Optional[int] = ..., free_slots: _Optional[int] = ..., only: _Optional[_Iterable[str]] = ..., wait_ms: _Optional[int] = ..., journal_after: _Optional[str] = ..., build_id: _Optional[str] = ...) -> None: ...
 
 class FunctionEntry(_message.Message):
-    __slots__ = ("action", "step", "spec", "payload", "token", "error_code", "error_message", "cause")
+    __slots__ = ("action", "step", "spec", "payload", "token", "error_code", "error_message", "cause", "seen", "label")
     ACTION_FIELD_NUMBER: _ClassVar[int]
     STEP_FIELD_NUMBER: _ClassVar[int]
     SPEC_FIELD_NUMBER: _ClassVar[int]
@@ -309,6 +309,8 @@ class FunctionEntry(_message.Message):
     ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
     ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     CAUSE_FIELD_NUMBER: _ClassVar[int]
+    SEEN_FIELD_NUMBER: _ClassVar[int]
+    LABEL_FIELD_NUMBER: _ClassVar[int]
     action: str
     step: str
     spec: bytes
@@ -317,7 +319,9 @@ class FunctionEntry(_message.Message):
     error_code: str
     error_message: str
     cause: str
-    def __init__(self, action: _Optional[str] = ..., step: _Optional[str] = ..., spec: _Optional[bytes] = ..., payload: _Optional[bytes] = ..., token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., cause: _Optional[str] = ...) -> None: ...
+    seen: int
+    label: str
+    def __init__(self, action: _Optional[str] = ..., step: _Optional[str] = ..., spec: _Optional[bytes] = ..., payload: _Optional[bytes] = ..., token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., cause: _Optional[str] = ..., seen: _Optional[int] = ..., label: _Optional[str] = ...) -> None: ...
 
 class UpdateFunctionResponse(_message.Message):
     __slots__ = ("request_id", "applied", "ended", "steps", "cursor", "tasks", "has_ready_steps", "journal_after", "error_code", "error_message", "is_sampled")
@@ -346,7 +350,7 @@ class UpdateFunctionResponse(_message.Message):
     def __init__(self, request_id: _Optional[int] = ..., applied: _Optional[int] = ..., ended: bool = ..., steps: _Optional[_Iterable[_Union[FunctionStep, _Mapping]]] = ..., cursor: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., has_ready_steps: bool = ..., journal_after: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., is_sampled: bool = ...) -> None: ...
 
 class FunctionStep(_message.Message):
-    __slots__ = ("step", "spec", "seq", "finished_at_ms", "payload", "error_code", "error_message", "unknown")
+    __slots__ = ("step", "spec", "seq", "finished_at_ms", "payload", "error_code", "error_message", "unknown", "is_revocable")
     STEP_FIELD_NUMBER: _ClassVar[int]
     SPEC_FIELD_NUMBER: _ClassVar[int]
     SEQ_FIELD_NUMBER: _ClassVar[int]
@@ -355,6 +359,7 @@ class FunctionStep(_message.Message):
     ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
     ERROR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     UNKNOWN_FIELD_NUMBER: _ClassVar[int]
+    IS_REVOCABLE_FIELD_NUMBER: _ClassVar[int]
     step: str
     spec: bytes
     seq: int
@@ -363,4 +368,5 @@ class FunctionStep(_message.Message):
     error_code: str
     error_message: str
     unknown: bool
-    def __init__(self, step: _Optional[str] = ..., spec: _Optional[bytes] = ..., seq: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., payload: _Optional[bytes] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., unknown: bool = ...) -> None: ...
+    is_revocable: bool
+    def __init__(self, step: _Optional[str] = ..., spec: _Optional[bytes] = ..., seq: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., payload: _Optional[bytes] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., unknown: bool = ..., is_revocable: bool = ...) -> None: ...

@@ -1,0 +1,99 @@
+//! Signals that had no effect go back to the buffer.
+
+use super::*;
+use crate::command::update_function::EntryDetails;
+use crate::event::Seq;
+
+const WAIT: &str = r#"{"kind":"await","target":"go"}"#;
+const SCOPE: &str = r#"{"kind":"scope"}"#;
+
+impl TestRun {
+    fn update_after(&mut self, seen: Seq, entry: FunctionEntry) -> &mut Self {
+        let details = EntryDetails { seen: Some(seen), label: None };
+        self.handle(UpdateFunction { token: &self.token(), entry, details });
+        replay_migrated(self.run.definition(), &[], "x", &self.history).unwrap();
+        self
+    }
+
+    fn wait(&mut self, step: &str) -> &mut Self {
+        self.update_after(0, adding(step, WAIT, "null"))
+    }
+
+    fn buffer(&self) -> Vec<&str> {
+        self.run.state().signals.iter().map(|(_, signal)| signal.payload.as_str()).collect()
+    }
+
+    fn status(&self, step: &str) -> Status {
+        self.run.state().unit(step).unwrap().status
+    }
+}
+
+#[test]
+fn loser_of_a_race_returns_the_signals_after_its_last_action() {
+    let mut run = activated();
+    run.add("main.r@1", r#"{"kind":"race"}"#).add("main.r@1.a@1", SCOPE).add("main.r@1.b@1", SCOPE);
+    run.wait("main.r@1.a@1.w@1").signal("go", "1").add("main.r@1.a@1.pay@1", TASK).succeed("main.r@1.a@1.pay@1", "0");
+    run.wait("main.r@1.a@1.w@2").wait("main.r@1.a@1.w@3").wait("main.r@1.b@1.w@1");
+    run.signal("go", "2").signal("go", "3").signal("go", "4").signal("go", "5");
+    assert_eq!(run.returns("main.r@1.b@1", "4").buffer(), ["2", "3", "5"]);
+    run.wait("main.next@1");
+    assert_eq!(run.run.state().unit("main.next@1").unwrap().output, Some(json("2")));
+}
+
+#[test]
+fn cancel_takes_back_only_a_result_that_the_code_has_not_seen() {
+    let mut run = activated();
+    run.wait("main.w@1").wait("main.w@2").signal("go", "1");
+    let seen = run.run.state().newest_cursor("main");
+    run.signal("go", "2");
+    for step in ["main.w@1", "main.w@2", "main.w@2"] {
+        run.update_after(seen, FunctionEntry::Cancel(step.into()));
+    }
+    assert_eq!(run.buffer(), ["2"]);
+    let results = run.run.state().results_after("main", seen).map(|(key, unit)| (&**key, unit.status));
+    assert_eq!(Vec::from_iter(results), [("main.w@2", Status::Failed)]);
+}
+
+#[test]
+fn cancel_takes_back_a_finished_scope_unless_it_has_acted() {
+    let mut run = activated();
+    run.add("main.a@1", SCOPE).wait("main.a@1.w@1").signal("go", "1").returns("main.a@1", "1");
+    run.add("main.b@1", SCOPE).add("main.b@1.pay@1", TASK).succeed("main.b@1.pay@1", "0");
+    run.wait("main.b@1.w@1").signal("go", "2").returns("main.b@1", "2");
+    run.update_after(0, FunctionEntry::Cancel("main.a@1".into()));
+    run.update_after(0, FunctionEntry::Cancel("main.b@1".into()));
+    assert_eq!(run.buffer(), ["1"]);
+    assert_eq!([run.status("main.a@1"), run.status("main.b@1")], [Status::Failed, Status::Succeeded]);
+}
+
+#[test]
+fn end_of_a_function_returns_unseen_signals_past_its_open_waits() {
+    let next_run = adding("main.next@1", r#"{"kind":"continue_as_new"}"#, "{}");
+    for end in [next_run, FunctionEntry::Return("main".into(), json("1"))] {
+        let mut run = activated();
+        run.wait("main.w@1").wait("main.w@2").wait("main.w@3").signal("go", "1");
+        let seen = run.run.state().newest_cursor("main");
+        run.signal("go", "2").update_after(seen, end);
+        assert!(run.run.state().is_over());
+        assert_eq!(run.buffer(), ["2"]);
+    }
+}
+
+#[test]
+fn wait_of_an_older_worker_keeps_its_signal() {
+    let mut run = activated();
+    run.add("main.a@1", SCOPE).add("main.a@1.w@1", WAIT).add("main.w@1", WAIT).signal("go", "1").signal("go", "2");
+    run.update_after(0, FunctionEntry::Cancel("main.a@1".into()));
+    run.update_after(0, FunctionEntry::Cancel("main.w@1".into()));
+    assert_eq!(run.buffer(), [""; 0]);
+}
+
+#[test]
+fn redrive_does_not_continue_a_scope_that_has_returned_its_signal() {
+    let mut run = activated();
+    run.add("main.pay@1", TASK).add("main.a@1", SCOPE).wait("main.a@1.w@1").signal("go", "1");
+    run.fail("main.pay@1", "DECLINED").update_after(0, FunctionEntry::Cancel("main.a@1".into()));
+    run.update(FunctionEntry::Rethrow("main".into(), "main.pay@1".into())).redrive(RedriveAction::Retry);
+    assert_eq!([run.status("main.pay@1"), run.status("main.a@1")], [Status::Scheduled, Status::Failed]);
+    assert_eq!(run.buffer(), ["1"]);
+}
