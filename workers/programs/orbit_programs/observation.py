@@ -42,7 +42,7 @@ class Observation:
     accepted_signals: int = 0
     buffered_signals: int = 0
     consumed_signals: list[tuple[int, Any]] = field(default_factory=list)
-    """The id of the waiting statement, and the payload."""
+    """The id of the waiting statement, and the payload. A signal that went back to the buffer does not count."""
     was_listed: bool = False
     """A step was suspended while the code went on, which lists the execution as a problem."""
     replay_difference: str = ""
@@ -62,7 +62,9 @@ def has_stopped(event: Event) -> bool:
 def read_history(events: Iterable[Event]) -> Observation:
     """Reads the events of all runs. The host adds the effects, which a history does not prove."""
     seen = Observation()
+    run = 0
     consumer = None
+    consumed: dict[tuple[int, str], tuple[int, Any]] = {}
     # A new run begins by receiving the buffered signals of the last one again.
     is_carried = False
     for event in events:
@@ -71,13 +73,16 @@ def read_history(events: Iterable[Event]) -> Observation:
         match event["type"]:
             case "WorkflowCreated" | "WorkflowStarted":
                 is_carried = event["type"] == "WorkflowCreated" and event["run"] > 1
+                run += event["type"] == "WorkflowCreated"
             case "SignalReceived":
                 seen.accepted_signals += not is_carried
             case "SignalConsumed":
                 consumer = step
             case "StepSucceeded" if step == consumer:
-                seen.consumed_signals.append((int(re.sub(r"\D", "", name)), event["output"]))
+                consumed[run, step] = int(re.sub(r"\D", "", name)), event["output"]
                 consumer = None
+            case "SignalReturned":
+                consumed.pop((run, step), None)
             case "StepSucceeded" if name.startswith("report"):
                 seen.reports.append((event["output"]["label"], event["output"]["seen"]))
             case "StepSuspended" if not has_stopped(event):
@@ -91,4 +96,5 @@ def read_history(events: Iterable[Event]) -> Observation:
                 seen.ending, seen.message = event["error"]["code"], event["error"]["message"]
                 seen.status = Status.REFUSED if seen.ending == REFUSED_CODE else Status.FAILED
         seen.buffered_signals = event.get("unconsumed_signals", seen.buffered_signals)
+    seen.consumed_signals = list(consumed.values())
     return seen
