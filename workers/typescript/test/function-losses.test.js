@@ -13,18 +13,13 @@ const refuse = () => Promise.reject(new Failure("REFUSED", { retryable: false })
 const hang = (_, { signal }) => once(signal, "abort");
 let isFixed = false;
 
-const { start, warnings } = sharedWorker(node, [go, add, due], {
+const { start } = sharedWorker(node, [go, add, due], {
   async alternate({ ctx }) {
     await ctx.waitForSignal("ready", go);
     const seen = [];
     const branches = { onAdd: () => ctx.waitForSignal("wait", add), onDue: () => ctx.waitForSignal("wait", due) };
     while (seen.length < 6) seen.push(await ctx.race("next", { ...branches, idle: () => ctx.sleep("wait", "1d") }));
     return seen;
-  },
-  async scoped({ ctx }) {
-    await ctx.waitForSignal("ready", go);
-    const branch = async () => [await ctx.waitForSignal("wait", add)];
-    await ctx.race("next", { first: branch, second: branch });
   },
   async listener({ ctx }) {
     if (ctx.run > 1) return ctx.waitForSignal("wait", add);
@@ -143,13 +138,6 @@ test("a loop of races gets every signal, decoded, in its order", async () => {
     ...[1, 2, 3].map((value) => ({ winner: "onAdd", value })),
     ...[1, 2, 3].map((day) => ({ winner: "onDue", value: { on: `2030-01-0${day}T00:00:00.000Z`, days: 3 } })),
   ]);
-});
-
-test("a signal that a losing scope has consumed is logged", async () => {
-  const execution = await start("scoped");
-  for (const name of ["add", "add", "go"]) await execution.signal(name);
-  await execution.result();
-  assert.match(warnings.join(), /main.next@1.second@1.wait@1 has consumed a signal add, but was stopped/);
 });
 
 test("a listener's next wait takes no signal from the next run", async () => {

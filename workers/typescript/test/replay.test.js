@@ -330,7 +330,43 @@ test("a run of release 0.9.0 keeps its race of scopes, and the options that were
     ["main.next@1.go@1.wait@1", { kind: "await", target: "go" }, 2],
   ].map(([step, spec, seq]) => ({ step, spec: JSON.stringify(spec), seq, payload: "7" }));
   const { failure, entries } = await replay(handler, records);
-  assert.deepEqual([failure, entries], [undefined, [{ action: "return", step: "main.next@1.go@1", payload: "7" }]]);
+  assert.deepEqual(
+    [failure, entries],
+    [undefined, [{ action: "return", step: "main.next@1.go@1", payload: "7", seen: 2 }]],
+  );
+});
+
+async function cancelsWait(_, ctx) {
+  const wait = ctx.waitForSignal("wait", signalRef("go"));
+  await ctx.now();
+  wait.cancel();
+  await ctx.sleep("pause", 1);
+  return wait.catch(({ code }) => code);
+}
+
+function cancelledWait({ isRevocable, hasLaterStep }) {
+  return [
+    { step: "main.now@1", spec: '{"kind":"value"}', seq: 1 },
+    { step: "main.wait@1", spec: '{"kind":"await","target":"go"}', seq: 2, payload: "7", isRevocable },
+    ...(hasLaterStep ? [{ step: "main.pause@1", spec: '{"kind":"sleep"}', seq: 3 }] : []),
+  ];
+}
+
+test("a replay sends the cancel that a crash has lost, and delivers the second result", async () => {
+  const live = await replay(cancelsWait, cancelledWait({ isRevocable: true }));
+  assert.deepEqual(live.entries[0], { action: "cancel", step: "main.wait@1", seen: 1 });
+  live.receive({ step: "main.wait@1", seq: 3, error: { code: "STEP_CANCELLED" } });
+  live.receive({ step: "main.pause@1", seq: 4 });
+  const { entries } = await settle(live);
+  assert.deepEqual(entries.at(-1), { action: "return", step: "main", payload: '"STEP_CANCELLED"', seen: 4 });
+});
+
+test("a cancelled wait keeps a result that an older worker has delivered, or that an older node sends", async () => {
+  const { entries } = await replay(cancelsWait, cancelledWait({ isRevocable: true, hasLaterStep: true }));
+  assert.deepEqual(entries, [{ action: "return", step: "main", payload: "7", seen: 3 }]);
+  const live = await replay(cancelsWait, cancelledWait({}));
+  live.receive({ step: "main.pause@1", seq: 3 });
+  assert.deepEqual((await settle(live)).entries.slice(1), entries);
 });
 
 test("step ids are stable, because open runs depend on them", () => {
@@ -364,5 +400,5 @@ test("a schema may make functions, cycles and instances, which are not recorded"
   });
   const definition = { name: "f", input, handler: ({ self }) => [self.format(), self.url.host] };
   const { entries } = await settle(new Replay(definition, invocation, [], { logger }));
-  assert.deepEqual(entries, [{ action: "return", step: "main", payload: '["text","localhost"]' }]);
+  assert.deepEqual(entries, [{ action: "return", step: "main", payload: '["text","localhost"]', seen: 0 }]);
 });

@@ -201,7 +201,7 @@ export class Activation implements Runnable {
       return this.host.send({ type: "result", token, outcome });
     }
     const payload = textOf(outcome.output);
-    replay.entries.push({ action: "complete", token, payload });
+    replay.entries.push({ action: "complete", token, payload, seen: replay.signals.seen });
     replay.receive({ step: step.key, seq: this.#cursor + 1, payload });
   }
 
@@ -267,7 +267,7 @@ export class Activation implements Runnable {
     if (this.#state === "leaving" || this.#state === "ended") return;
     this.#state = "leaving";
     this.host.markBusy(this);
-    this.#request({ entries: [{ action }] });
+    this.#request({ entries: [{ action, seen: this.#replay?.signals.seen ?? 0 }] });
   }
 
   #onFailure(failure: FailureReport): void {

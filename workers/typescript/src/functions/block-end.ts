@@ -11,6 +11,7 @@ const MAX_CODE_CHARS = 200;
 
 export function returnEntry(replay: Replay, block: Step, value: unknown): Entry {
   replay.looseEnds.onReturn(block);
+  replay.signals.onReturn(block);
   return { action: "return", step: block.key, payload: replay.payload("result", value) };
 }
 

@@ -114,7 +114,10 @@ export interface WaitOptions<L extends Late = Late> extends BlockOptions<L>, Pic
 
 /** The result of a step. It is rejected with a `StepFailed`. */
 export interface StepPromise<T> extends Promise<T> {
-  /** Stops and compensates the step. It then fails with STEP_CANCELLED, unless it had a result already. */
+  /**
+   * Stops and compensates the step. It then fails with STEP_CANCELLED, unless it had a result already. A signal that
+   * the code has not received goes back to the buffer.
+   */
   cancel(): void;
 }
 

@@ -37,7 +37,7 @@ export class FunctionHistory {
     this.#trackOutcome(step, event);
     if (type === "StepAdded") this.#steps.set(step, { step, spec: stringify(event.spec), seq: 0 });
     else if (type === "StepScheduled" && /\.@\d+$/.test(step)) this.#onActivation(parentOf(step), event);
-    else if (type === "StepSucceeded" || type === "StepFailed") this.#onResult(step, event);
+    else if (["StepSucceeded", "StepFailed", "StepSkipped"].includes(type)) this.#onResult(step, event);
     else if (type === "StepClosing" || type === "StepCancelled") this.#closed.add(step);
     else if (type === "WorkflowRedriven") {
       for (const key of event.steps ?? []) {

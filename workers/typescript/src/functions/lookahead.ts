@@ -76,6 +76,8 @@ export class Lookahead {
 
   onEntry({ action, step = "", spec, payload }: Entry): void {
     if (action === "add") this.#store({ step, spec, seq: 0, payload: isOwnStep(step) ? payload : undefined });
+    const record = action === "cancel" && this.#records.get(step);
+    if (record && record.isRevocable) this.#store({ step, spec: record.spec, seq: 0 });
   }
 
   /** The `seq` of an inline step's output may be a guess, so the order of delivery replaces it. */

@@ -30,9 +30,15 @@ export function trackNativeRaces(): void {
   }
 }
 
+function isOtherThenable(member: unknown): boolean {
+  return !(member instanceof Promise || member instanceof StepHandle) && "then" in Object(member);
+}
+
 /** It observes the members, because a callback on the result would hide an unhandled rejection. */
 function track(block: Step, members: unknown[], decisive: Outcome[]): void {
   const pending = new Set(members);
+  // The outcome of another thenable is unknown here, so the apparent loser may have won.
+  const isExact = !members.some(isOtherThenable);
   let isDecided = false;
   const onSettled = (member: unknown, outcome: Outcome): void => {
     if (!pending.delete(member)) return;
@@ -41,8 +47,11 @@ function track(block: Step, members: unknown[], decisive: Outcome[]): void {
     isDecided = true;
     for (const loser of pending) {
       const step = StepHandle.stepOf(loser);
-      if (step) step.isLoser = true;
-      else if (loser instanceof Promise) block.losingPromises++;
+      if (loser instanceof Promise) block.losingPromises++;
+      if (!step) continue;
+      step.isLoser = true;
+      if (isExact) step.listeners--;
+      step.updateIgnored();
     }
     // A promise does not show which steps it waits for.
     if (block.losingPromises > 0) for (const step of block.block?.open ?? []) step.mayBeLoser = true;

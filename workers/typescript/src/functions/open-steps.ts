@@ -11,8 +11,6 @@ export class OpenSteps {
   #longSleeps = 0;
   #timed = 0;
 
-  constructor(private readonly onDrop: (step: Step) => void) {}
-
   /** The number of steps that can get a result without further code. */
   get waiting(): number {
     return this.#steps.size - this.#entered;
@@ -67,7 +65,7 @@ export class OpenSteps {
   }
 
   enter(step: Step): void {
-    step.block = { open: new Set(), counts: new Map() };
+    step.block = { open: new Set(), counts: new Map(), ignored: new Set() };
     this.late.delete(step);
     if (step.parent) this.#entered++;
   }
@@ -75,10 +73,7 @@ export class OpenSteps {
   /** Drops the steps inside a block, so that its code never continues. */
   leave(step: Step): void {
     if (!step.block) return;
-    for (const child of step.block.open) {
-      this.delete(child);
-      this.onDrop(child);
-    }
+    for (const child of step.block.open) this.delete(child);
     step.block = undefined;
     if (step.lateRoot) this.late.add(step);
     if (step.parent) this.#entered--;

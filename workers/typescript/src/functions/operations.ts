@@ -195,6 +195,7 @@ export class Operations implements FunctionContext {
     return this.#add("continue_as_new", undefined, (parent) => {
       if (parent !== replay.root) throw new Error("only the function itself can continue as new, not a scope");
       replay.looseEnds.onReturn(parent);
+      replay.signals.onReturn(parent);
       return { ...this.#withInput({ kind: "continue_as_new" }, input), enter: () => replay.open.leave(parent) };
     });
   }
@@ -222,7 +223,8 @@ export class Operations implements FunctionContext {
       const step = replay.request(parent, id, operation, identity);
       step.signal = operation.signal;
       if (replay.mayEnter(step)) operation.enter?.(step);
-      return new StepHandle(step, operation.convert, () => replay.cancel(step));
+      const cancel = (): void => replay.cancel(step);
+      return new StepHandle(step, operation.convert, cancel, (message) => replay.invalid(message));
     } catch (error) {
       replay.invalid(`${parent.key}.${String(name)} at ${sourceLine()}: ${messageOf(error)}`);
       // A trial and a finished block record no failure, so nothing else would end such a loop.

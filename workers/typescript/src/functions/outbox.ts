@@ -33,8 +33,12 @@ export class Outbox {
       .map((it) => it.step);
   }
 
-  push(step: Step, entry: Entry): void {
-    if (!step.isPast) this.#withheld.push({ entry, step });
+  /** With `before`, the entry precedes those of that step. */
+  push(step: Step, entry: Entry, before?: Step): void {
+    if (step.isPast) return;
+    entry.seen ??= this.replay.signals.seen;
+    const index = before ? this.#withheld.findIndex((item) => item.step === before) : -1;
+    this.#withheld.splice(index < 0 ? this.#withheld.length : index, 0, { entry, step });
   }
 
   /** Removes the entries of steps that are not recorded yet. */
@@ -81,7 +85,7 @@ export class Outbox {
         step.isSkipped = true;
         replay.open.leave(step);
         const spec = JSON.stringify({ kind: "value", digest: SKIPPED, source: step.spec.source });
-        this.#send({ action: "add", step: step.key, spec });
+        this.#send({ ...entry, spec, payload: undefined });
       } else this.#release(step, entry);
     }
   }

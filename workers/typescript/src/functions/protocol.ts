@@ -14,6 +14,10 @@ export interface Entry {
   errorCode?: string;
   errorMessage?: string;
   cause?: string;
+  /** The `seq` of the last result that the code had received when it made the entry. */
+  seen?: number;
+  /** The user's key of an added step. */
+  label?: string;
 }
 
 export interface UpdateRequest {
@@ -39,6 +43,8 @@ export interface StepRecord {
   finishedAtMs?: number;
   payload?: string;
   error?: { code: string; message: string; unknown: boolean };
+  /** A cancel takes this result back, unless the code has seen it. */
+  isRevocable?: boolean;
 }
 
 export interface UpdateResponse {
@@ -77,9 +83,9 @@ export interface ActivationTask extends Invocation {
 }
 
 /** An upper bound for the encoded size of an entry. */
-export function entryBytes({ step = "", spec = "", payload = "", token = "", ...rest }: Entry): number {
+export function entryBytes({ step = "", spec = "", payload = "", token = "", label = "", ...rest }: Entry): number {
   const errorChars = (rest.errorCode?.length ?? 0) + (rest.errorMessage?.length ?? 0) + (rest.cause?.length ?? 0);
-  return 64 + step.length + token.length + 3 * (spec.length + errorChars) + Buffer.byteLength(payload);
+  return 80 + step.length + token.length + 3 * (spec.length + label.length + errorChars) + Buffer.byteLength(payload);
 }
 
 /** The scope of a step, or the `repeat` of an iteration. */

@@ -20,7 +20,6 @@ import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, UnverifiedEffects 
 import { BLOCKS, Journal, specOf } from "./journal.js";
 import { isInFinally, Lookahead } from "./lookahead.js";
 import { LooseEnds } from "./loose-ends.js";
-import { LostSignals } from "./lost-signals.js";
 import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
 import { Operations } from "./operations.js";
@@ -34,8 +33,11 @@ import { writesOuterVariable } from "./source-text.js";
 import { hash, keyText, matchesWithoutNulls, type Spec, withinLimit } from "./spec.js";
 import { Step } from "./step.js";
 import { maxRounds, Trials } from "./trials.js";
+import { UnusedSignals } from "./unused-signals.js";
 
 const USE_A_STEP = "something that is not a step, such as a timer, a file or a socket; move that into ctx.step";
+/** The node keeps 256 bytes. */
+const MAX_LABEL_CHARS = 256;
 const NEVER_ABORTED = new AbortController().signal;
 
 export interface ReplayOptions {
@@ -69,9 +71,10 @@ export interface StepRequest {
 export class Replay {
   /** Entries to send. The caller removes those that are applied. */
   readonly entries: Entry[] = [];
-  readonly open: OpenSteps = new OpenSteps((step) => this.#lostSignals.onDrop(step));
+  readonly open = new OpenSteps();
   readonly outbox = new Outbox(this);
   readonly looseEnds = new LooseEnds(this);
+  readonly signals = new UnusedSignals(this);
   readonly journal: Journal;
   readonly root: Step;
   /** The number of recorded steps that the code must request. */
@@ -90,7 +93,6 @@ export class Replay {
   needsFullJournal = false;
   lookahead?: Lookahead;
   readonly #results = new ResultQueue();
-  readonly #lostSignals = new LostSignals(this);
   #reentry?: Reentry;
   #nullsLeft = 0;
   /** Set only during the replay, because it holds the whole journal. */
@@ -158,13 +160,15 @@ export class Replay {
     if (this.turn++ === 0) return this.enter(this.root, () => this.#main());
     const result = this.#results.pop();
     if (!result) return;
-    this.lookahead?.onResult(result);
     const step = this.open.get(result.step);
-    if (!step) return this.#lostSignals.onDroppedResult(result);
+    // A cancel has taken it back.
+    if (step && step.result !== result) return;
+    this.lookahead?.onResult(result);
+    if (!step) return;
     this.open.delete(step);
     if (step.lateRoot === step && !step.isSkipped) this.#trials?.results.set(step.key, result);
     this.options.blockTrial?.onDelivery(step);
-    this.#lostSignals.onDelivery(step, result);
+    this.signals.onDelivery(step, result);
     this.looseEnds.onDelivery(step, result);
     step.onResult?.(result);
   }
@@ -192,7 +196,8 @@ export class Replay {
   settle(): void {
     if (!this.failure && !this.hasTurn) this.looseEnds.review();
     if (!this.failure && !this.hasTurn && !this.lookahead?.begin(this.outbox.added())) {
-      while (this.#results.size > 0) this.#lostSignals.onDroppedResult(this.#results.pop()!);
+      while (this.#results.size > 0) this.#results.pop();
+      this.signals.review();
       this.outbox.release();
       if (!this.hasEnded && this.open.waiting === 0) this.invalid(`the code waits for ${USE_A_STEP}`);
     }
@@ -203,9 +208,8 @@ export class Replay {
     if (!this.journal.isReplayed) this.journal.update(result);
     if (result.error) this.journal.retiredWaits.delete(result.step);
     const step = this.open.get(result.step);
-    if (!step) return this.#lostSignals.onDroppedResult(result);
-    if (step.hasResult) return;
-    step.hasResult = true;
+    if (!step || step.hasResult || (step.isStopping && result.isRevocable)) return;
+    step.result = result;
     this.#results.push(result);
   }
 
@@ -233,6 +237,7 @@ export class Replay {
     const recorded = record && specOf(record);
     if (recorded) {
       step.isSkipped = recorded.digest === SKIPPED && options.late !== undefined;
+      step.keepsSignal = recorded.kind === "await" && !recorded.returns_signal;
       this.#compare(step, recorded, { input: inline?.input ?? payload, isFormer });
     } else {
       spec.source ??= this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
@@ -243,14 +248,15 @@ export class Replay {
       step.maySkip = options.late === "skip";
       step.isCleanup = !step.isPast && (this.lookahead?.isUsable ?? !!this.options.isTrial) && isInFinally(this, name);
       if (spec.kind === "await" && !options.was) step.retiredConsumer = this.journal.retiredConsumerOf(spec);
-      this.outbox.push(step, { action: "add", step: key, spec: JSON.stringify(spec), payload });
+      const label = options.key === undefined ? undefined : String(options.key).slice(0, MAX_LABEL_CHARS);
+      this.outbox.push(step, { action: "add", step: key, spec: JSON.stringify(spec), payload, label });
     }
     const { kind, ms, timeout_ms, heartbeat_timeout_ms } = recorded ?? spec;
     step.isTimed = kind === "inline" && (timeout_ms ?? heartbeat_timeout_ms) !== undefined;
     step.isLongSleep = ms !== undefined && ms - (kind === "sleep" ? 0 : Date.now()) > this.options.parkAfterMs;
     // A step in a new block cannot start before that block.
     if (options.late !== undefined && !parent.isNew) step.lateRoot = step;
-    parent.lastWait = undefined;
+    this.signals.onRequest(step);
     this.looseEnds.onRequest(step);
     this.#track(step, record);
     if (EFFECTS.includes(kind) || (BLOCKS.includes(kind) && !this.mayEnter(step))) {
@@ -309,10 +315,14 @@ export class Replay {
   }
 
   stop(step: Step): void {
-    if (step.isCancelled || !this.open.get(step.key)) return;
+    if (step.isCancelled) return;
     step.isCancelled = true;
     this.open.leave(step);
-    if (!step.hasResult) this.outbox.push(step, { action: "cancel", step: step.key });
+    if (step.hasResult) return this.signals.revoke(step);
+    if (step.isStopping || !this.open.get(step.key)) return;
+    step.isStopping = true;
+    step.updateIgnored();
+    this.outbox.push(step, { action: "cancel", step: step.key });
   }
 
   /** Serialises a value that the engine will store. */
@@ -399,7 +409,7 @@ export class Replay {
     step.turn = this.turn;
     this.open.add(step);
     if (record?.seq) {
-      step.hasResult = true;
+      step.result = record;
       step.isPast ||= !!this.#reentry;
       this.#results.push(record);
     } else if (step.isPast && step.isNew && this.#nullsLeft-- > 0) {

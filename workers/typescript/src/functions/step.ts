@@ -15,8 +15,8 @@ export interface WaitChain {
 export class Step {
   /** The number of steps from the function down to this one. */
   readonly depth: number;
-  /** Set while the code inside it runs: its open steps, and the uses of each name. */
-  block?: { open: Set<Step>; counts: Map<string, number> };
+  /** Set while the code inside it runs: its open steps, the uses of each name, and the steps that are ignored. */
+  block?: { open: Set<Step>; counts: Map<string, number>; ignored: Set<Step> };
   inline?: { body: Handler<unknown, unknown>; input: string };
   /** The innermost step that is declared late: this one, or a block around it. */
   lateRoot?: Step;
@@ -31,11 +31,22 @@ export class Step {
   /** Differs from the name in the key if `was` has matched. */
   name?: string;
   isSkipped = false;
+  /** The code has cancelled it. */
   isCancelled = false;
+  /** It has a `cancel` entry, which takes back a revocable result. */
+  isStopping = false;
+  /** It is a wait that lost a native race, and was cancelled in favour of a later one. */
+  isReplaced = false;
+  /** It is a recorded wait whose signal the node cannot take back. */
+  keepsSignal = false;
   isLongSleep = false;
   /** It is an inline step with a timeout that begins at its dispatch. */
   isTimed = false;
-  hasResult = false;
+  /** The result that is queued or delivered. */
+  result?: StepRecord;
+  isDelivered = false;
+  /** The number of callbacks on its promise, apart from those of native races that it has lost. */
+  listeners = 1;
   /** The turn in which the code requested it. */
   turn = 0;
   /** The turn in which its code has returned, or 0. */
@@ -58,11 +69,11 @@ export class Step {
   earlierWaits?: WaitChain;
   /** For a block: the promises that have lost a native race, and are still pending. */
   losingPromises = 0;
-  /** For a block: the wait that has returned since it last requested a step. */
-  lastWait?: Step;
   /** For a wait that returns only the payload: its signal. */
   signal?: SignalRef;
   onResult?: (result: StepRecord) => void;
+  /** Called when a delivered result is taken back. */
+  onReopen?: () => void;
 
   constructor(
     readonly key: string,
@@ -73,6 +84,18 @@ export class Step {
     this.lateRoot = parent?.lateRoot;
     this.isPast = parent?.isPast ?? false;
     this.isNew = parent?.isNew ?? false;
+  }
+
+  get hasResult(): boolean {
+    return !!this.result;
+  }
+
+  /** A step is ignored if nothing awaits it, and it holds a signal or is a losing wait that may still take one. */
+  updateIgnored(): void {
+    const mayHoldSignal = this.isDelivered ? this.result?.isRevocable : this.isLoser && this.spec.kind === "await";
+    const ignored = this.parent?.block?.ignored;
+    if (mayHoldSignal && this.listeners === 0 && !this.isStopping) ignored?.add(this);
+    else ignored?.delete(this);
   }
 
   /** Counts a use of a name in this scope, and returns its number. */
@@ -98,26 +121,20 @@ export type Convert = (value: unknown, result: StepRecord, step: Step) => unknow
 export class StepHandle<T> implements StepPromise<T> {
   readonly [Symbol.toStringTag] = "StepPromise";
   readonly #step?: Step;
-  readonly #promise: Promise<T>;
+  #promise: Promise<T>;
 
   constructor(
     step?: Step,
     convert?: Convert,
     readonly cancel: () => void = () => {},
+    private readonly invalid: (message: string) => void = () => {},
   ) {
     this.#step = step;
-    if (step) step.isAwaited = false;
-    this.#promise = new Promise((resolve, reject) => {
-      if (!step) return;
-      step.onResult = (result) => {
-        const { payload, error } = result;
-        const value = payload === undefined ? undefined : parse(payload);
-        // The code may await the step only later.
-        if (error || convert) this.#promise.catch(() => {});
-        if (error) reject(new StepFailed(step.key, error.code, { ...error, details: value }));
-        else resolve((convert && !step.isSkipped ? convert(value ?? null, result, step) : opaque(value ?? null)) as T);
-      };
-    });
+    this.#promise = step ? this.#nextResult(step, convert) : new Promise(() => {});
+    if (!step) return;
+    step.isAwaited = false;
+    step.listeners = 0;
+    step.onReopen = () => (this.#promise = this.#nextResult(step, convert));
   }
 
   static stepOf(value: unknown): Step | undefined {
@@ -133,7 +150,13 @@ export class StepHandle<T> implements StepPromise<T> {
     onValue?: ((value: T) => A | PromiseLike<A>) | null,
     onError?: ((error: unknown) => B | PromiseLike<B>) | null,
   ): Promise<A | B> {
-    if (this.#step) this.#step.isAwaited = true;
+    const step = this.#step;
+    if (step) {
+      step.isAwaited = true;
+      step.listeners++;
+      step.updateIgnored();
+      if (this.#refusesAwait(step)) return new Promise(() => {});
+    }
     return this.#promise.then(onValue, onError);
   }
 
@@ -143,5 +166,29 @@ export class StepHandle<T> implements StepPromise<T> {
 
   finally(onEnd?: (() => void) | null): Promise<T> {
     return this.then().finally(onEnd);
+  }
+
+  #nextResult(step: Step, convert?: Convert): Promise<T> {
+    return new Promise((resolve, reject) => {
+      step.onResult = (result) => {
+        if (this.#refusesAwait(step)) return;
+        const { payload, error } = result;
+        const value = payload === undefined ? undefined : parse(payload);
+        // The code may await the step only later.
+        if (error || convert) this.#promise.catch(() => {});
+        if (error) reject(new StepFailed(step.key, error.code, { ...error, details: value }));
+        else resolve((convert && !step.isSkipped ? convert(value ?? null, result, step) : opaque(value ?? null)) as T);
+      };
+    });
+  }
+
+  /** The code does not expect this cancel, so its error must not fail and compensate the function. */
+  #refusesAwait(step: Step): boolean {
+    if (!step.isReplaced || step.isCancelled || step.listeners === 0 || step.parent!.isPast) return false;
+    this.invalid(
+      `${step.toString()} lost a race, and a later wait for ${step.spec.target} has replaced it; ` +
+        "await a new wait instead, or keep it alive with `.then(…)` before the race",
+    );
+    return true;
   }
 }

@@ -32,6 +32,7 @@ interface TestStep {
   error_code?: string;
   error_message?: string;
   unknown?: boolean;
+  is_revocable?: boolean;
 }
 
 type Functions = ReadonlyMap<string, FunctionDefinition>;
@@ -87,8 +88,9 @@ async function respond(replay: Replay): Promise<object> {
     if (stack) replay.warn(stack);
     return { failure: { code, message: wellFormed(message), retryable } };
   }
-  const entries = replay.entries.splice(0).map(({ errorCode, errorMessage, ...entry }) => {
-    return { ...entry, error_code: errorCode, error_message: errorMessage && wellFormed(errorMessage) };
+  const entries = replay.entries.splice(0).map(({ errorCode, errorMessage, label, ...entry }) => {
+    const texts = { error_message: errorMessage && wellFormed(errorMessage), label: label && wellFormed(label) };
+    return { ...entry, ...texts, error_code: errorCode };
   });
   return { entries };
 }
@@ -99,9 +101,9 @@ function wellFormed(text: string): string {
 }
 
 function recordOf(message: TestStep): StepRecord {
-  const { step, spec, seq = 0, payload, error_code: code, unknown = false } = message;
+  const { step, spec, seq = 0, payload, error_code: code, unknown = false, is_revocable: isRevocable } = message;
   const error = code ? { code, message: message.error_message ?? "", unknown } : undefined;
-  return { step, spec, seq, finishedAtMs: message.finished_at_ms, payload: payload ?? undefined, error };
+  return { step, spec, seq, finishedAtMs: message.finished_at_ms, payload: payload ?? undefined, error, isRevocable };
 }
 
 /** Prints each line once, because the same code runs for thousands of cases. */

@@ -136,11 +136,13 @@ function encodeEntry(entry: Entry): pb.FunctionEntry {
     errorCode,
     errorMessage,
     cause,
+    seen: entry.seen === undefined ? undefined : BigInt(entry.seen),
+    label: entry.label,
   };
 }
 
 function decodeStep(message: pb.FunctionStep): StepRecord {
-  const { step, spec, payload, errorCode, errorMessage, unknown } = message;
+  const { step, spec, payload, errorCode, errorMessage, unknown, isRevocable } = message;
   return {
     step,
     spec: spec && textOf(spec),
@@ -148,5 +150,6 @@ function decodeStep(message: pb.FunctionStep): StepRecord {
     finishedAtMs: Number(message.finishedAtMs),
     payload: payload && textOf(payload),
     error: errorCode === undefined ? undefined : { code: errorCode, message: errorMessage, unknown },
+    isRevocable,
   };
 }

@@ -1,0 +1,84 @@
+// Gives back the signals that the code does not receive.
+//
+// The node returns those of the results after an entry's `seen`. It cannot know of a delivered result that nothing
+// awaits, or of a wait that has lost a native race, so those are cancelled here. A replay needs no record of that
+// choice: the step then has the result STEP_CANCELLED, which nothing awaits either.
+import { BLOCKS } from "./journal.js";
+import type { StepRecord } from "./protocol.js";
+import type { Replay } from "./replay.js";
+import type { Step } from "./step.js";
+
+export class UnusedSignals {
+  /** The `seq` of the last delivered result. */
+  seen = 0;
+  /** Waits that have lost a native race, each with a later wait whose signal it would take. */
+  #rivals: [loser: Step, rival: Step][] = [];
+
+  constructor(private readonly replay: Replay) {}
+
+  onRequest(step: Step): void {
+    const { kind, target, digest } = step.spec;
+    if (kind !== "await") return;
+    for (let block = step.parent; block; block = block.parent) {
+      for (const other of block.block?.ignored ?? []) {
+        const isSame = other.spec.target === target && other.spec.digest === digest;
+        if (isSame && other.isLoser && !other.keepsSignal) this.#rivals.push([other, step]);
+      }
+    }
+  }
+
+  onDelivery(step: Step, { seq, error, isRevocable }: StepRecord): void {
+    const { kind, target } = step.spec;
+    // A late step is delivered before older results, which the code may still leave behind.
+    const isEarly = step.lateRoot && (step.isSkipped || !(kind === "await" || BLOCKS.includes(kind)));
+    if (Number.isInteger(seq) && !(isEarly && !this.replay.journal.isReplayed)) this.seen = Math.max(this.seen, seq);
+    step.isDelivered = true;
+    step.updateIgnored();
+    if (kind !== "await" || !step.isLoser) return;
+    step.isReplaced = error?.code === "STEP_CANCELLED";
+    if (step.isCancelled && !error && !isRevocable && !this.replay.isRepeatedTurn) {
+      this.replay.warn(`${step.key} has consumed a signal ${target}, but was stopped before the code could use it`);
+    }
+  }
+
+  onReturn(block: Step): void {
+    for (const step of [...(block.block?.ignored ?? [])]) if (step.isDelivered) this.revoke(step);
+  }
+
+  /** Cancels the losers whose rivals the code now waits for. Call it when the code is blocked. */
+  review(): void {
+    const { open } = this.replay;
+    this.#rivals = this.#rivals.filter(([loser, rival]) => {
+      if (!loser.parent!.block?.ignored.has(loser) || !open.get(rival.key)) return false;
+      if (rival.listeners === 0) return true;
+      if (loser.result) this.revoke(loser, rival);
+      else this.#cancel(loser, rival);
+      return false;
+    });
+  }
+
+  /** Takes back a revocable result that the code has not received. The step then waits for its second result. */
+  revoke(step: Step, before?: Step): void {
+    const { open, journal } = this.replay;
+    const { result, parent } = step;
+    if (!result?.isRevocable || !parent?.block || parent.isPast) return;
+    if (step.isDelivered && !parent.block.ignored.has(step)) return;
+    // Entries are applied in order. If later steps are recorded, the result stands: an older worker has delivered it.
+    if (!journal.isReplayed) return;
+    if (step.isDelivered) {
+      open.add(step);
+      step.onReopen?.();
+    }
+    step.result = undefined;
+    step.isDelivered = false;
+    this.#cancel(step, before, Math.min(this.seen, result.seq - 1));
+  }
+
+  #cancel(step: Step, before?: Step, seen = this.seen): void {
+    const parent = step.parent!;
+    step.isStopping = true;
+    step.updateIgnored();
+    // The outbox drops the entries of a step that was finished when the replay began.
+    this.replay.outbox.push(step.isPast ? parent : step, { action: "cancel", step: step.key, seen }, before);
+  }
+}

@@ -1,0 +1,171 @@
+// A signal that had no effect goes back to the buffer.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { FunctionHistory } from "../dist/src/functions/history.js";
+import { signalRef } from "../dist/src/index.js";
+import { Bank, eventOf, eventsOf, sharedNode, sharedWorker } from "./function-support.js";
+import { serve, version } from "./support.js";
+
+const node = sharedNode();
+const uses = ["go", "left", "right"].map((name) => signalRef(name));
+const [go, left, right] = uses;
+const codeOf = ({ code }) => code;
+
+const selects = {
+  scopes: (ctx) =>
+    ctx
+      .race("next", {
+        left: async () => Number(await ctx.waitForSignal("wait", left)),
+        right: async () => Number(await ctx.waitForSignal("wait", right)),
+      })
+      .then(({ value }) => value),
+  async cancelled(ctx) {
+    const waits = [ctx.waitForSignal("left", left), ctx.waitForSignal("right", right)];
+    return await Promise.race(waits).finally(() => waits.forEach((wait) => wait.cancel()));
+  },
+  async cancelledScopes(ctx) {
+    const scopes = [left, right].map((signal) => ctx.scope(signal.name, () => ctx.waitForSignal("wait", signal)));
+    return await Promise.race(scopes).finally(() => scopes.forEach((scope) => scope.cancel()));
+  },
+  race: (ctx) => Promise.race([ctx.waitForSignal("left", left), ctx.waitForSignal("right", right)]),
+  any: (ctx) => Promise.any([ctx.waitForSignal("left", left), ctx.waitForSignal("right", right)]),
+};
+
+const { start } = sharedWorker(node, uses, {
+  async select({ ctx, input, note }) {
+    await ctx.waitForSignal("ready", go);
+    for (let count = 0; count < 20; count++) await ctx.step("apply", note, await selects[input](ctx));
+  },
+  async unread({ ctx, input }) {
+    if (ctx.run > 1) return ctx.waitForSignal("next", left);
+    const ignore = async () => {
+      const wait = ctx.waitForSignal("wait", left);
+      await Promise.race([wait, ctx.now()]);
+      await ctx.waitForSignal("ready", go);
+      if (input === "cancel") wait.cancel();
+    };
+    await (input === "return" ? ctx.scope("inner", ignore) : ignore());
+    return input === "continue" ? ctx.continueAsNew(input) : ctx.waitForSignal("next", left, { timeout: "1s" });
+  },
+  async reminds({ ctx, input: hasRival, act }) {
+    const wait = ctx.waitForSignal("wait", left);
+    await Promise.race([wait, ctx.now()]);
+    await act("remind");
+    await ctx.waitForSignal("ready", hasRival ? left : go);
+    return Promise.all([wait, ctx.waitForSignal("second", left)]);
+  },
+});
+
+for (const select of Object.keys(selects)) {
+  test(`a loop over two signals gets all 20, in their order: ${select}`, { timeout: 20_000 }, async () => {
+    const execution = await start("select", select);
+    const numbers = [...Array(20).keys()];
+    for (const number of numbers) await execution.signal(number < 10 ? "left" : "right", number);
+    await execution.signal("go");
+    await execution.result();
+    const { effects } = execution;
+    assert.deepEqual([...effects.filter((it) => it < 10), ...effects.filter((it) => it >= 10)], numbers);
+  });
+}
+
+for (const end of ["cancel", "return", "continue", "wait"]) {
+  test(`the loser of a native race gives its signal back: ${end}`, { timeout: 20_000 }, async () => {
+    const execution = await start("unread", end);
+    await eventOf(execution, "StepAdded", end === "return" ? "main.inner@1.ready@1" : "main.ready@1");
+    await execution.signal("left", 7);
+    await execution.signal("go");
+    assert.equal(await execution.result(), 7);
+  });
+}
+
+test("the loser of a native race keeps its signal for a later await", async () => {
+  const execution = await start("reminds", false);
+  await eventOf(execution, "StepAdded", "main.ready@1");
+  for (const number of [1, 2]) await execution.signal("left", number);
+  await execution.signal("go");
+  assert.deepEqual(await execution.result(), [1, 2]);
+});
+
+test("awaiting a loser that a later wait has replaced suspends the function", { timeout: 20_000 }, async () => {
+  const execution = await start("reminds", true);
+  await eventOf(execution, "StepAdded", "main.ready@1");
+  await execution.signal("left", 1);
+  const { error } = await eventOf(execution, "StepSuspended");
+  assert.match(error.message, /main.wait@1 at function-signals.test.js:\d+ lost a race/);
+  await execution.cancel();
+});
+
+const afterRestart = {
+  async cancels(ctx) {
+    const wait = ctx.waitForSignal("wait", left);
+    const outcome = wait.catch(codeOf);
+    await ctx.waitForSignal("ready", go);
+    wait.cancel();
+    assert.equal(await outcome, "STEP_CANCELLED");
+  },
+  async continues(ctx, apply) {
+    if (ctx.run > 1) return;
+    void ctx.waitForSignal("wait", left).then(apply);
+    await ctx.waitForSignal("ready", go);
+    await ctx.continueAsNew(null);
+  },
+  returns: (ctx, apply) =>
+    ctx.scope("inner", async () => {
+      void ctx.waitForSignal("wait", left).then(apply);
+      await ctx.waitForSignal("ready", go);
+    }),
+};
+
+for (const [name, code] of Object.entries(afterRestart)) {
+  test(
+    `a signal that arrives while the worker is down reaches the next wait: ${name}`,
+    { timeout: 20_000 },
+    async (t) => {
+      const bank = new Bank();
+      const define = (worker) =>
+        worker.function(name, { version, uses }, async (_, ctx) => {
+          const apply = (cents) => ctx.step("apply", bank.charge, cents);
+          await code(ctx, apply);
+          await apply(await ctx.waitForSignal("next", left, { timeout: "1s" }));
+        });
+      const [first, second] = [node.worker(), node.worker({ maxIdleFunctions: 0 })];
+      const execution = await node.start(t, first, define(first));
+      await eventOf(execution, "StepAdded", name === "returns" ? "main.inner@1.ready@1" : "main.ready@1");
+      await execution.stopWorker();
+      await execution.signal("go");
+      await execution.signal("left", 7);
+      define(second);
+      serve(t, second);
+      await execution.result();
+      assert.deepEqual(bank.calls, [7]);
+    },
+  );
+}
+
+test("the history shows the key of a step, and a late step as skipped", async (t) => {
+  const bank = new Bank();
+  const define = (worker, check) =>
+    worker.function("parcel", { version, uses }, async (_, ctx) => {
+      const verdict = await check?.(ctx);
+      await ctx.step("ship", bank.charge, 2, { key: "parcel-7" });
+      await ctx.waitForSignal("ready", go);
+      await ctx.waitForSignal("end", go);
+      return verdict;
+    });
+  const [first, second] = [node.worker(), node.worker()];
+  const execution = await node.start(t, first, define(first));
+  await eventOf(execution, "StepAdded", "main.ready@1");
+  await execution.stopWorker();
+  define(second, (ctx) => ctx.step("fraud", bank.charge, 1, { late: "skip", key: 7 }));
+  serve(t, second);
+  await execution.signal("go");
+  await eventOf(execution, "StepAdded", "main.end@1");
+  const [skipped] = await eventsOf(execution, "StepSkipped");
+  const history = new FunctionHistory();
+  for await (const event of execution.history()) history.add(event);
+  const { records } = history.openFunctions()[0];
+  assert.equal(records.find(({ step }) => step === skipped.step).seq, skipped.seq, "`check` needs the result");
+  const labels = (await eventsOf(execution, "StepAdded")).flatMap(({ spec }) => spec.label ?? []);
+  await execution.signal("go");
+  assert.deepEqual([await execution.result(), bank.calls, labels], [null, [2], ["parcel-7", "7"]]);
+});
