@@ -2,14 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { FunctionHistory } from "../dist/src/functions/history.js";
-import { signalRef } from "../dist/src/index.js";
+import { Failure, signalRef } from "../dist/src/index.js";
 import { Bank, eventOf, eventsOf, sharedNode, sharedWorker } from "./function-support.js";
 import { serve, version } from "./support.js";
 
 const node = sharedNode();
 const uses = ["go", "left", "right"].map((name) => signalRef(name));
 const [go, left, right] = uses;
+const SCOPED = ["return", "fail"];
 const codeOf = ({ code }) => code;
+let isFixed = false;
 
 const selects = {
   scopes: (ctx) =>
@@ -43,9 +45,17 @@ const { start } = sharedWorker(node, uses, {
       await Promise.race([wait, ctx.now()]);
       await ctx.waitForSignal("ready", go);
       if (input === "cancel") wait.cancel();
+      if (input === "fail") throw new Failure("REFUSED");
     };
-    await (input === "return" ? ctx.scope("inner", ignore) : ignore());
+    await (SCOPED.includes(input) ? ctx.scope("inner", ignore).catch(codeOf) : ignore());
     return input === "continue" ? ctx.continueAsNew(input) : ctx.waitForSignal("next", left, { timeout: "1s" });
+  },
+  async redriven({ ctx }) {
+    const wait = ctx.waitForSignal("wait", left);
+    await Promise.race([wait, ctx.now()]);
+    await ctx.waitForSignal("ready", go);
+    await ctx.step("check", () => isFixed || Promise.reject(new Failure("REFUSED", { retryable: false })));
+    return wait;
   },
   async reminds({ ctx, input: hasRival, act }) {
     const wait = ctx.waitForSignal("wait", left);
@@ -68,10 +78,10 @@ for (const select of Object.keys(selects)) {
   });
 }
 
-for (const end of ["cancel", "return", "continue", "wait"]) {
+for (const end of ["cancel", "return", "fail", "continue", "wait"]) {
   test(`the loser of a native race gives its signal back: ${end}`, { timeout: 20_000 }, async () => {
     const execution = await start("unread", end);
-    await eventOf(execution, "StepAdded", end === "return" ? "main.inner@1.ready@1" : "main.ready@1");
+    await eventOf(execution, "StepAdded", SCOPED.includes(end) ? "main.inner@1.ready@1" : "main.ready@1");
     await execution.signal("left", 7);
     await execution.signal("go");
     assert.equal(await execution.result(), 7);
@@ -84,6 +94,17 @@ test("the loser of a native race keeps its signal for a later await", async () =
   for (const number of [1, 2]) await execution.signal("left", number);
   await execution.signal("go");
   assert.deepEqual(await execution.result(), [1, 2]);
+});
+
+test("a redrive continues a loser that gave its signal back at the failure", { timeout: 20_000 }, async () => {
+  const execution = await start("redriven");
+  await eventOf(execution, "StepAdded", "main.ready@1");
+  await execution.signal("left", 7);
+  await execution.signal("go");
+  await assert.rejects(execution.result(), { code: "REFUSED" });
+  isFixed = true;
+  await execution.redrive();
+  assert.equal(await execution.result(), 7);
 });
 
 test("awaiting a loser that a later wait has replaced suspends the function", { timeout: 20_000 }, async () => {

@@ -11,7 +11,6 @@ const MAX_CODE_CHARS = 200;
 
 export function returnEntry(replay: Replay, block: Step, value: unknown): Entry {
   replay.looseEnds.onReturn(block);
-  replay.signals.onReturn(block);
   return { action: "return", step: block.key, payload: replay.payload("result", value) };
 }
 

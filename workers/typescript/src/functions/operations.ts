@@ -195,7 +195,7 @@ export class Operations implements FunctionContext {
     return this.#add("continue_as_new", undefined, (parent) => {
       if (parent !== replay.root) throw new Error("only the function itself can continue as new, not a scope");
       replay.looseEnds.onReturn(parent);
-      replay.signals.onReturn(parent);
+      replay.signals.onEnd(parent);
       return { ...this.#withInput({ kind: "continue_as_new" }, input), enter: () => replay.open.leave(parent) };
     });
   }

@@ -445,6 +445,7 @@ export class Replay {
     try {
       const entry = toEntry();
       if (!entry || this.failure) return;
+      this.signals.onEnd(step);
       this.outbox.push(step, entry);
       this.open.leave(step);
     } catch (error) {

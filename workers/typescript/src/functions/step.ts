@@ -134,7 +134,7 @@ export class StepHandle<T> implements StepPromise<T> {
     if (!step) return;
     step.isAwaited = false;
     step.listeners = 0;
-    step.onReopen = () => (this.#promise = this.#nextResult(step, convert));
+    step.onReopen = () => void (this.#promise = this.#nextResult(step, convert));
   }
 
   static stepOf(value: unknown): Step | undefined {

@@ -41,7 +41,8 @@ export class UnusedSignals {
     }
   }
 
-  onReturn(block: Step): void {
+  /** Call it before the entry that ends the block. */
+  onEnd(block: Step): void {
     for (const step of [...(block.block?.ignored ?? [])]) if (step.isDelivered) this.revoke(step);
   }
 
