@@ -267,12 +267,12 @@ fn check_hello(hello: &RegisterRequest) -> Result<(), String> {
     if hello.runtime.is_empty() {
         return Err("the hello has no runtime".to_owned());
     }
-    TASKS.iter().try_for_each(|name| check_contract(hello, name))
+    TASKS.iter().try_for_each(|name| check_contract(hello, name, TASK_VERSION))
 }
 
-pub(crate) fn check_contract(hello: &RegisterRequest, name: &str) -> Result<(), String> {
-    if !hello.contracts.iter().any(|task| task.task_name == name && task.contract_version == TASK_VERSION) {
-        return Err(format!("the hello has no contract for {name}@{TASK_VERSION}"));
+pub(crate) fn check_contract(hello: &RegisterRequest, name: &str, version: &str) -> Result<(), String> {
+    if !hello.contracts.iter().any(|task| task.task_name == name && task.contract_version == version) {
+        return Err(format!("the hello has no contract for {name}@{version}"));
     }
     Ok(())
 }

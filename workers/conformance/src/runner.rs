@@ -4,13 +4,14 @@ use std::io::{self, Write};
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
+use orbit_wire::worker::RegisterRequest;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::Instant;
 
 use crate::Args;
 use crate::cluster::check_contract;
 use crate::fixture::Fixture;
-use crate::function::FUNCTION_TASK;
+use crate::function::{EXTENDED_VERSION, FUNCTION_TASK};
 use crate::situations::{Number, Situation, numbered};
 
 /// Runs the kit and writes the report to `out`. Returns true if all selected situations passed.
@@ -39,15 +40,38 @@ pub async fn run(args: Args, out: &mut (dyn Write + Send)) -> io::Result<bool> {
     Err(io::Error::new(io::ErrorKind::Interrupted, "interrupted; the workers were killed"))
 }
 
-fn selected(args: &Args) -> Vec<(Number, &'static Situation)> {
+type Selection = Vec<(Number, &'static Situation)>;
+
+fn selected(args: &Args) -> Selection {
     let is_default = |number: Number| args.only.is_empty() && number.is_function() == args.functions;
     numbered().filter(|(number, _)| is_default(*number) || args.only.contains(number)).collect()
 }
 
+/// Splits the selection into the situations to run and those to skip. The extended version of `interpret` is optional,
+/// unless `--only` names a situation that needs it.
+fn split_by_support(args: &Args, hello: &RegisterRequest) -> io::Result<(Selection, Selection)> {
+    let mut supported = Vec::new();
+    let mut skipped = Vec::new();
+    for (number, situation) in selected(args) {
+        let version = number.function_version();
+        match version.map_or(Ok(()), |version| check_contract(hello, FUNCTION_TASK, version)) {
+            Ok(()) => supported.push((number, situation)),
+            Err(_) if version == Some(EXTENDED_VERSION) && args.only.is_empty() => skipped.push((number, situation)),
+            Err(reason) => return Err(io::Error::other(reason)),
+        }
+    }
+    Ok((supported, skipped))
+}
+
 async fn run_all(args: &Args, out: &mut (dyn Write + Send)) -> io::Result<bool> {
     let started = Instant::now();
-    writeln!(out, "{}\n", probe(args).await?)?;
-    let mut pending = selected(args).into_iter();
+    let hello = probe(args).await?;
+    let (supported, skipped) = split_by_support(args, &hello)?;
+    writeln!(out, "Worker: runtime {}, SDK {}\n", hello.runtime, hello.sdk.as_deref().unwrap_or("not named"))?;
+    for (number, situation) in skipped {
+        writeln!(out, "SKIP {number} {} (needs {FUNCTION_TASK}@{EXTENDED_VERSION})", situation.name)?;
+    }
+    let mut pending = supported.into_iter();
     let total = pending.len();
     let (mut running, mut failed) = (FuturesUnordered::new(), Vec::new());
     loop {
@@ -72,7 +96,7 @@ async fn run_all(args: &Args, out: &mut (dyn Write + Send)) -> io::Result<bool> 
 
 /// Starts the worker once before the situations run. A command that is not a worker then produces one error instead of
 /// many timeouts.
-async fn probe(args: &Args) -> io::Result<String> {
+async fn probe(args: &Args) -> io::Result<RegisterRequest> {
     let mut fixture = Fixture::new(args).await?;
     fixture.spawn().map_err(io::Error::other)?;
     if let Err(reason) = fixture.await_connection().await {
@@ -82,11 +106,7 @@ async fn probe(args: &Args) -> io::Result<String> {
             diagnostics.trim_end()
         )));
     }
-    let hello = fixture.stream(|stream| stream.hello.clone());
-    if selected(args).iter().any(|(number, _)| number.is_function()) {
-        check_contract(&hello, FUNCTION_TASK).map_err(io::Error::other)?;
-    }
-    Ok(format!("Worker: runtime {}, SDK {}", hello.runtime, hello.sdk.as_deref().unwrap_or("not named")))
+    Ok(fixture.stream(|stream| stream.hello.clone()))
 }
 
 struct Report {
@@ -98,6 +118,9 @@ struct Report {
 async fn run_one(args: &Args, number: Number, situation: &Situation) -> io::Result<Report> {
     let started = Instant::now();
     let mut fixture = Fixture::new(args).await?;
+    if let Some(version) = number.function_version() {
+        fixture.function_version = version;
+    }
     let verdict = (situation.script)(&mut fixture).await;
     let passed = verdict.is_ok();
     let (Ok(observed) | Err(observed)) = verdict;

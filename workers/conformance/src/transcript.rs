@@ -114,7 +114,8 @@ pub(crate) fn describe_node_message(message: &NodeMessage) -> String {
 
 pub(crate) fn describe_entry(entry: &FunctionEntry) -> String {
     let (spec, payload) = (excerpt(entry.spec()), excerpt(entry.payload()));
-    let parts = [&entry.action, &entry.step, &entry.token, &entry.cause, &entry.error_code, &spec, &payload];
+    let seen = entry.seen.map(|seen| format!("seen {seen}")).unwrap_or_default();
+    let parts = [&entry.action, &entry.step, &entry.token, &entry.cause, &entry.error_code, &spec, &payload, &seen];
     parts.into_iter().map(String::as_str).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
@@ -122,6 +123,7 @@ pub(crate) fn describe_update(request: &UpdateFunctionRequest) -> String {
     let mut parts = vec![format!("update {} of {}: cursor {}", request.request_id, request.token, request.cursor)];
     parts.extend(request.journal_after.iter().map(|after| format!("journal_after {after:?}")));
     parts.extend((request.free_slots > 0).then(|| format!("free_slots {}", request.free_slots)));
+    parts.extend((!request.only.is_empty()).then(|| format!("only {:?}", request.only)));
     parts.extend((request.wait_ms > 0).then(|| format!("wait_ms {}", request.wait_ms)));
     parts.extend(request.entries.iter().map(describe_entry));
     parts.join(", ")
@@ -135,6 +137,7 @@ pub(crate) fn describe_response(response: &UpdateFunctionResponse) -> String {
         let result = step.error_code.clone().unwrap_or_else(|| excerpt(step.payload()));
         parts.push(match step.seq {
             0 => format!("{} is open", step.step),
+            seq if step.is_revocable => format!("{} at seq {seq}: {result} (revocable)", step.step),
             seq => format!("{} at seq {seq}: {result}", step.step),
         });
     }

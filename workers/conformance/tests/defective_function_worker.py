@@ -4,7 +4,7 @@ import asyncio
 from typing import Any
 
 import grpc
-from defective_replay import Replay
+from defective_interpreter import Interpreter
 from defective_worker import DEFECT, Failure, Worker
 from orbit.worker.v1 import worker_pb2 as pb
 from orbit.worker.v1.worker_pb2_grpc import WorkerServiceStub
@@ -39,24 +39,25 @@ class Activation:
         return [step for page in pages for step in page.steps]
 
     async def run(self) -> None:
-        replay = Replay(self.task, await self.read_journal())
+        replay = Interpreter(self.task, await self.read_journal())
         replay.advance()
         while not self.worker.stopping.is_set():
             if DEFECT == "overlaps-updates":
                 await asyncio.gather(*(self.update(entries=[entry]) for entry in replay.entries))
             wait_ms = 0 if replay.entries and DEFECT == "spins-in-pause" else 20_000
-            response = await self.update(entries=replay.entries, free_slots=1, wait_ms=wait_ms)
+            response = await self.update(entries=replay.entries, free_slots=1, only=replay.only(), wait_ms=wait_ms)
             del replay.entries[: None if DEFECT == "ignores-applied" else response.applied]
             if response.ended:
                 self.report_outputs(replay.entries)
                 return
             for task in response.tasks:
                 output = replay.run_body(task.step_id)
-                replay.entries.append(pb.FunctionEntry(action="complete", token=task.token, payload=output))
+                replay.emit(action="complete", token=task.token, payload=output)
             replay.received |= {step.step: step for step in response.steps}
             replay.advance()
         restarts = (replay.entries and DEFECT != "always-parks") or DEFECT == "never-parks"
-        await self.update(entries=[pb.FunctionEntry(action="restart" if restarts else "park")])
+        replay.emit(action="restart" if restarts else "park")
+        await self.update(entries=replay.entries[-1:])
 
     def report_outputs(self, entries: list[pb.FunctionEntry]) -> None:
         for entry in entries:
@@ -68,6 +69,8 @@ class FunctionWorker(Worker):
     def hello(self) -> pb.RegisterRequest:
         hello = super().hello()
         hello.contracts.add(task_name="interpret()", contract_version="1.0.0")
+        if DEFECT != "first-version":
+            hello.contracts.add(task_name="interpret()", contract_version="1.1.0")
         return hello
 
     def report(self, token: str, **outcome: Any) -> None:

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use orbit_wire::worker::{FunctionEntry, FunctionStep, UpdateFunctionResponse};
 use prost::bytes::Bytes;
-use serde_json::Value;
+use serde_json::{Value, json};
 
+pub(crate) const STEP_CANCELLED: &str = "STEP_CANCELLED";
 const PAGE_STEPS: usize = 2;
 /// Results are not consecutive, because a real history has other events between them.
 const SEQ_INCREMENT: u64 = 3;
@@ -45,6 +46,22 @@ impl Journal {
         self.resolve(key, FunctionStep { error_code: Some(code.to_owned()), ..FunctionStep::default() });
     }
 
+    /// Gives a wait its signal.
+    pub fn signal(&mut self, key: &str, payload: Bytes) {
+        self.resolve(key, FunctionStep { payload: Some(payload), is_revocable: true, ..FunctionStep::default() });
+    }
+
+    /// Fails an open step, or replaces a revocable result that the code has not seen.
+    pub fn cancel(&mut self, entry: &FunctionEntry) {
+        let seq = self.cursor() + SEQ_INCREMENT;
+        let is_unseen = |result: &FunctionStep| entry.seen.is_some_and(|seen| seen < result.seq);
+        self.results.retain(|result| !(result.step == entry.step && result.is_revocable && is_unseen(result)));
+        if self.result(&entry.step).is_none() {
+            let error_code = Some(STEP_CANCELLED.to_owned());
+            self.results.push(FunctionStep { step: entry.step.clone(), seq, error_code, ..FunctionStep::default() });
+        }
+    }
+
     fn resolve(&mut self, key: &str, result: FunctionStep) {
         if self.result(key).is_none() {
             self.results.push(FunctionStep { step: key.to_owned(), seq: self.cursor() + SEQ_INCREMENT, ..result });
@@ -61,7 +78,9 @@ impl Journal {
             return Ok(());
         }
         let (spec, output) = (added.spec.clone(), entry.payload.clone().unwrap_or_default());
-        self.succeed(&entry.step, output.clone());
+        let is_revocable = self.has_only_signals(&entry.step);
+        self.resolve(&entry.step, FunctionStep { payload: Some(output.clone()), is_revocable, ..Default::default() });
+        self.decide_race(&entry.step, &output);
         if block != entry.step {
             self.steps.insert(entry.step.clone(), AddedStep { spec, input: Bytes::new() });
             let value: Value = serde_json::from_slice(&output).unwrap_or_default();
@@ -70,6 +89,21 @@ impl Journal {
             }
         }
         Ok(())
+    }
+
+    /// True if the scope has steps, and each has taken a signal and has only waited.
+    fn has_only_signals(&self, scope: &str) -> bool {
+        let mut inner = self.steps.keys().filter(|key| is_inside(key, scope)).peekable();
+        inner.peek().is_some() && inner.all(|key| self.result(key).is_some_and(|result| result.is_revocable))
+    }
+
+    /// Ends the race of this branch, if it has one.
+    fn decide_race(&mut self, branch: &str, output: &[u8]) {
+        let Some((race, _)) = branch.rsplit_once('.') else { return };
+        if self.steps.get(race).is_some_and(|step| step.spec["kind"] == "race") {
+            let value: Value = serde_json::from_slice(output).unwrap_or_default();
+            self.succeed(race, json!({"winner": name_of(branch), "value": value}).to_string().into());
+        }
     }
 
     /// The page after a key. As on a real node, the steps are not in history order.
@@ -93,6 +127,14 @@ impl Journal {
         key.match_indices(['.', '#']).all(|(end, _)| self.result(&key[..end]).is_none())
             && iteration(key).is_none_or(|(repeat, n)| self.result(&format!("{repeat}#{}", u64::from(n) + 1)).is_none())
     }
+}
+
+pub(crate) fn is_inside(key: &str, block: &str) -> bool {
+    key.strip_prefix(block).is_some_and(|rest| rest.starts_with(['.', '#']))
+}
+
+pub(super) fn name_of(key: &str) -> &str {
+    key.rsplit(['.', '@']).nth(1).unwrap_or_default()
 }
 
 /// Splits the key of an iteration into that of its `repeat` and its number.

@@ -11,12 +11,15 @@ use orbit_wire::worker::result::Result as Outcome;
 use orbit_wire::worker::{FunctionEntry, Task, UpdateFunctionRequest, UpdateFunctionResponse};
 use serde_json::Value;
 
-use self::journal::{AddedStep, Journal};
+use self::journal::{AddedStep, Journal, name_of};
+pub(crate) use self::journal::{STEP_CANCELLED, is_inside};
 pub(crate) use self::transport::{OpenUpdate, Responder};
 use crate::fixture::{Step, ensure, json_equals};
 use crate::transcript::{describe_entry, describe_outcome, token_of};
 
 pub(crate) const FUNCTION_TASK: &str = "interpret()";
+/// The version of `interpret` with signals, races, cancels and late steps. A worker need not offer it.
+pub(crate) const EXTENDED_VERSION: &str = "1.1.0";
 /// The function's key. It is not `main`, so a worker must take it from the activation.
 pub(crate) const PATH: &str = "f";
 
@@ -57,6 +60,8 @@ impl Ending {
 pub(crate) struct Activation {
     pub task: Task,
     pub ending: Option<Ending>,
+    /// The applied entries, in order.
+    pub entries: Vec<FunctionEntry>,
     /// The `journal_after` that the worker must send next.
     next_page: Option<String>,
     /// True if no entry of the last update was applied.
@@ -74,6 +79,10 @@ pub(crate) struct Function {
     pub unchecked: Vec<String>,
     /// The `cause` of each `fail` entry, by its step.
     pub causes: BTreeMap<String, String>,
+    /// The step that the code cancels. A `cancel` of any other is a violation.
+    pub cancelled_step: Option<String>,
+    /// The late step that holds up the replay until it has a result.
+    pub late_step: Option<String>,
     scheduled: BTreeSet<String>,
     /// Keys of all dispatched activations and inline steps, by token.
     dispatched: BTreeMap<String, String>,
@@ -87,6 +96,8 @@ impl Function {
     /// Begins a new execution. Requests of earlier ones get `ended`.
     pub fn begin(&mut self, task: Task) {
         self.journal = Journal::default();
+        self.scheduled.clear();
+        self.late_step = None;
         self.activate(task);
         self.activation.next_page = None;
     }
@@ -128,6 +139,10 @@ impl Function {
             ensure(entries.is_empty(), "sent an entry although the code has diverged")?;
             ensure(*free_slots == 0, "sent `free_slots` although the code has diverged")?;
         }
+        if let Some(late) = self.late_step.as_ref().filter(|key| self.journal.result(key).is_none()) {
+            let is_limited = *free_slots == 0 || request.only == [late.as_str()];
+            ensure(is_limited, format!("sent `free_slots` during the replay, but `only` was not [{late:?}]"))?;
+        }
         if entries.iter().any(|entry| entry.action == "park") {
             ensure(*cursor == newest, format!("parked with the cursor {cursor} instead of {newest}"))?;
         }
@@ -168,6 +183,7 @@ impl Function {
     }
 
     fn apply(&mut self, entry: &FunctionEntry) -> Step {
+        self.activation.entries.push(entry.clone());
         if entry.action == "fail" {
             self.causes.insert(entry.step.clone(), entry.cause.clone());
         }
@@ -177,6 +193,7 @@ impl Function {
                 let key = self.dispatched.get(&entry.token).ok_or("sent `complete` without the token of a task")?;
                 self.journal.succeed(key, entry.payload.clone().unwrap_or_default());
             }
+            "cancel" if self.cancelled_step.as_ref() == Some(&entry.step) => self.journal.cancel(entry),
             "return" | "fail" if entry.step != PATH => self.journal.close(entry)?,
             "return" | "fail" | "park" | "restart" => self.activation.ending = Some(Ending::Entry(entry.clone())),
             _ => return Err(format!("sent `{}`, which the code does not request", describe_entry(entry))),
@@ -186,7 +203,7 @@ impl Function {
 
     fn add(&mut self, entry: &FunctionEntry) -> Step {
         let (key, input) = (&entry.step, entry.payload.clone().unwrap_or_default());
-        let spec: Value = serde_json::from_slice(entry.spec()).unwrap_or_default();
+        let mut spec: Value = serde_json::from_slice(entry.spec()).unwrap_or_default();
         ensure(spec["kind"].is_string(), format!("added {key} without a `kind` in its spec"))?;
         if self.journal.steps.contains_key(key) {
             return Ok(());
@@ -194,6 +211,15 @@ impl Function {
         if spec["kind"] == "inline" {
             ensure(json_equals(&input, &Value::Null), format!("sent the input of the inline step {key}"))?;
             self.scheduled.insert(key.clone());
+        }
+        if spec["kind"] == "value" || spec["kind"] == "reply" {
+            self.journal.succeed(key, entry.payload.clone().unwrap_or_else(|| "null".into()));
+        }
+        if let Some(label) = &entry.label {
+            spec["label"] = label.as_str().into();
+        }
+        if spec["kind"] == "await" && entry.seen.is_some() {
+            spec["returns_signal"] = true.into();
         }
         self.journal.steps.insert(key.clone(), AddedStep { spec, input });
         self.unchecked.push(key.clone());
@@ -203,7 +229,7 @@ impl Function {
     fn dispatch(&mut self, only: &[String]) -> Option<Task> {
         let is_wanted = |key: &&String| !self.withholds_tasks && (only.is_empty() || only.contains(key));
         let key = self.scheduled.iter().find(is_wanted)?.clone();
-        let name = key.rsplit(['.', '@']).nth(1).unwrap_or_default();
+        let name = name_of(&key);
         let token = format!("{}-{}", self.activation.task.token, self.dispatched.len());
         self.scheduled.remove(&key);
         self.dispatched.insert(token.clone(), key.clone());

@@ -17,7 +17,9 @@ use std::fmt;
 
 use futures::future::BoxFuture;
 
+use crate::cluster::TASK_VERSION;
 use crate::fixture::{Fixture, Step};
+use crate::function::EXTENDED_VERSION;
 
 const TRIALS: usize = 5;
 
@@ -40,6 +42,15 @@ impl Number {
     pub fn is_function(self) -> bool {
         matches!(self, Self::Function(_))
     }
+
+    /// The version of `interpret` that the situation needs, if any.
+    pub fn function_version(self) -> Option<&'static str> {
+        match self {
+            Self::Worker(_) => None,
+            Self::Function(number) if number <= functions::SITUATIONS.len() => Some(TASK_VERSION),
+            Self::Function(_) => Some(EXTENDED_VERSION),
+        }
+    }
 }
 
 impl fmt::Display for Number {
@@ -53,7 +64,8 @@ impl fmt::Display for Number {
 
 /// The situations of both protocols.
 pub(crate) fn numbered() -> impl Iterator<Item = (Number, &'static Situation)> {
-    (1..).map(Number::Worker).zip(SITUATIONS).chain((1..).map(Number::Function).zip(functions::SITUATIONS))
+    let functions = functions::SITUATIONS.iter().chain(functions::EXTENDED_SITUATIONS);
+    (1..).map(Number::Worker).zip(SITUATIONS).chain((1..).map(Number::Function).zip(functions))
 }
 
 /// The situations of the worker protocol. Each one's number is its position in this list, counted from 1.

@@ -1,7 +1,11 @@
 //! The optional situations for durable functions, and the instructions that they give to `interpret`.
 
+mod cancels;
+mod late_steps;
 mod lifecycle;
+mod races;
 mod replay;
+mod signals;
 mod steps;
 mod updates;
 
@@ -85,10 +89,52 @@ pub(super) const SITUATIONS: &[Situation] = &[
     },
     Situation {
         name: "moved-step",
-        expected: "reports FUNCTION_DIVERGED if an effect has left a finished block, but accepts other changes there",
+        expected: "reports FUNCTION_DIVERGED if an effect has left a finished block, but accepts another input there",
         script: |kit| Box::pin(replay::moved_step(kit)),
     },
 ];
+
+/// The situations that need the extended version of `interpret`. Their numbers follow those of [`SITUATIONS`].
+pub(super) const EXTENDED_SITUATIONS: &[Situation] = &[
+    Situation {
+        name: "signal",
+        expected: "adds a wait, delivers its payload, and replies to that wait",
+        script: |kit| Box::pin(signals::wait_and_reply(kit)),
+    },
+    Situation {
+        name: "seen-and-label",
+        expected: "sets `seen` in every entry, and `label` for a step with a key",
+        script: |kit| Box::pin(signals::entry_fields(kit)),
+    },
+    Situation {
+        name: "race",
+        expected: "adds the branches inside the race, returns the winner, and drops the loser's code",
+        script: |kit| Box::pin(races::race(kit)),
+    },
+    Situation {
+        name: "cancel-step",
+        expected: "sends `cancel`, and delivers STEP_CANCELLED or a result that is not revocable",
+        script: |kit| Box::pin(cancels::cancel(kit)),
+    },
+    Situation {
+        name: "revocable-result",
+        expected: "sends `cancel` for a step with a revocable result, and does not deliver that",
+        script: |kit| Box::pin(cancels::revocable(kit)),
+    },
+    Situation {
+        name: "late-step",
+        expected: "adds a new step during a replay only if it is late and replaces no recorded one",
+        script: |kit| Box::pin(late_steps::run(kit)),
+    },
+    Situation {
+        name: "skipped-step",
+        expected: "records a skipped late step as a `value`, but runs it in a new execution",
+        script: |kit| Box::pin(late_steps::skip(kit)),
+    },
+];
+
+/// The step `a` with the user's key `é`.
+const KEYED: &str = "f.a@k4a99557e4033c3539de2eb65472017ca";
 
 fn step(kind: &str, name: &str, input: u32) -> Value {
     json!({"kind": kind, "name": name, "input": input})
@@ -96,6 +142,10 @@ fn step(kind: &str, name: &str, input: u32) -> Value {
 
 fn block(kind: &str, name: &str, steps: &[Value]) -> Value {
     json!({"kind": kind, "name": name, "steps": steps})
+}
+
+fn wait(name: &str) -> Value {
+    json!({"kind": "wait", "name": name})
 }
 
 fn all(branches: &[Vec<Value>]) -> Value {

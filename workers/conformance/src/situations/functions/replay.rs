@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 
 use super::{all, block, step};
 use crate::fixture::{Fixture, Step, ensure};
-use crate::function::Mode;
+use crate::function::{Ending, Mode};
 use crate::situations::Verdict;
 
 pub(super) async fn journal(kit: &mut Fixture) -> Verdict {
@@ -87,13 +87,17 @@ fn set_spec(kit: &Fixture, key: &str, field: &str, value: &str) {
     }
 }
 
-async fn expect_divergence(kit: &mut Fixture, change: &str, steps: &[Value]) -> Step {
+pub(super) async fn expect_divergence(kit: &mut Fixture, change: &str, steps: &[Value]) -> Step {
     let check = async {
         kit.replay(steps).await?;
-        let code = kit.await_activation_failure().await?.error_code;
-        ensure(code == "FUNCTION_DIVERGED", format!("reported {code} instead of FUNCTION_DIVERGED"))
+        expect_diverged(kit).await
     };
     check.await.map_err(|observed| format!("with {change}: {observed}"))
+}
+
+async fn expect_diverged(kit: &mut Fixture) -> Step {
+    let code = kit.await_activation_failure().await?.error_code;
+    ensure(code == "FUNCTION_DIVERGED", format!("reported {code} instead of FUNCTION_DIVERGED"))
 }
 
 pub(super) async fn scope(kit: &mut Fixture) -> Verdict {
@@ -127,9 +131,17 @@ pub(super) async fn moved_step(kit: &mut Fixture) -> Verdict {
     kit.function(|function| function.mode = Mode::ApplyAll);
     let extended = [step("inline", "new", 4), step("inline", "a", 5)];
     kit.replay(&code(&extended, &extended)).await?;
+    // The new step may be a pending one that has moved into the block, so the worker may report it.
+    let is_reported = matches!(kit.await_ending("the end of the activation").await?, Ending::Result(_));
+    if is_reported {
+        expect_diverged(kit).await?;
+        kit.expect_added(&[]).await?;
+        kit.replay(&code(&extended[1..], &extended[1..])).await?;
+    }
     kit.expect_added(&["f.a@1"]).await?;
     kit.expect_return(&json!([[1], 3, 2, 3])).await?;
-    Ok("reported two moves, and accepted a new step and another input in finished blocks".to_owned())
+    let verb = if is_reported { "reported" } else { "accepted" };
+    Ok(format!("reported two moves, {verb} a new step in finished blocks, and accepted another input there"))
 }
 
 pub(super) async fn repeat(kit: &mut Fixture) -> Verdict {

@@ -2,12 +2,9 @@
 
 use serde_json::json;
 
-use super::{block, step};
+use super::{KEYED, block, step};
 use crate::fixture::{Fixture, ensure};
 use crate::situations::Verdict;
-
-/// The step `a` with the user's key `é`.
-const KEYED: &str = "f.a@k4a99557e4033c3539de2eb65472017ca";
 
 pub(super) async fn keys(kit: &mut Fixture) -> Verdict {
     let keyed = json!({"kind": "task", "name": "a", "input": 4, "key": "é"});
