@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any, Literal, NotRequired, TypedDict
 
-from conformance_function import ECHO, interpret
+from conformance_function import USES, interpret
 from orbit_sdk import Context, Failure, Worker
 
 worker = Worker(
@@ -111,7 +111,7 @@ def big(spec: Big) -> str:
     return "x" * spec["bytes"]
 
 
-worker.function("interpret", uses=[ECHO])(interpret)
+worker.function("interpret", version="1.1.0", also_serves=["1.0.0"], uses=USES)(interpret)
 
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(levelname)s %(message)s")

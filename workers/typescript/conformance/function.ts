@@ -1,55 +1,111 @@
 // The durable function that docs/conformance.md specifies.
 import { appendFileSync } from "node:fs";
-import { Failure, type FunctionContext, taskRef } from "orbit-sdk";
+import { Failure, type FunctionContext, signalRef, StepFailed, type StepPromise, taskRef } from "orbit-sdk";
 
 const ITERATIONS = 3;
 
+interface Scope {
+  kind: "scope";
+  name: string;
+  steps: Instruction[];
+}
+
+/** The instructions that are one step, which the code can cancel. */
+type Single =
+  | { kind: "task" | "inline"; name: string; input: number; key?: string; late?: "run" | "skip" }
+  | { kind: "wait"; name: string; correlation_key?: string; timeout_ms?: number }
+  | Scope;
+
 type Instruction =
-  | { kind: "task" | "inline"; name: string; input: number; key?: string }
-  | { kind: "scope" | "repeat"; name: string; steps: Instruction[] }
+  | Single
+  | { kind: "repeat"; name: string; steps: Instruction[] }
+  | { kind: "race"; name: string; steps: Scope[] }
+  | { kind: "cancel"; step: Single; steps: Instruction[] }
+  | { kind: "timeout"; step: Single; ms: number }
   | { kind: "all"; branches: Instruction[][] }
-  | { kind: "fail" | "throw"; name: string };
+  | { kind: "reply" | "fail" | "throw"; name: string };
 
 interface Program {
   steps: Instruction[];
   log: string;
 }
 
-export const echo = taskRef("echo", { version: "1.0.0" });
+type Context = FunctionContext<Program>;
 
-export async function interpret({ steps, log }: Program, ctx: FunctionContext<Program>): Promise<unknown[]> {
+const echo = taskRef("echo", { version: "1.0.0" });
+const ping = signalRef("ping");
+const keyedPing = signalRef("keyed_ping", { keyed: true });
+export const uses = [echo, ping, keyedPing];
+
+export async function interpret({ steps, log }: Program, ctx: Context): Promise<unknown[]> {
   const results = [];
   for (const step of steps) results.push(await run(step, log, ctx));
   return results;
 }
 
-function run(step: Instruction, log: string, ctx: FunctionContext<Program>): Promise<unknown> {
-  const enter = (line: string, steps: Instruction[]): Promise<unknown[]> => {
-    appendFileSync(log, `${line}\n`);
-    return interpret({ steps, log }, ctx);
-  };
+async function run(step: Instruction, log: string, ctx: Context): Promise<unknown> {
+  switch (step.kind) {
+    case "repeat":
+      return ctx.repeat(step.name, 0, async (state) => {
+        await enter(`${step.name} ${state}`, { steps: step.steps, log }, ctx);
+        return { done: state + 1 === ITERATIONS, value: state + 1 };
+      });
+    case "all":
+      return Promise.all(step.branches.map((steps) => interpret({ steps, log }, ctx)));
+    case "reply": {
+      const { payload, reply } = await ctx.receiveSignal(step.name, ping);
+      await reply(payload);
+      return payload;
+    }
+    case "race": {
+      const branches = step.steps.map(({ name, steps }) => [name, () => enter(name, { steps, log }, ctx)] as const);
+      return ctx.race(step.name, Object.fromEntries(branches));
+    }
+    case "cancel":
+      return cancelAfter(request(step.step, log, ctx), interpret({ steps: step.steps, log }, ctx));
+    case "timeout":
+      return cancelAfter(request(step.step, log, ctx), ctx.sleep("timer", step.ms));
+    case "fail":
+      throw new Failure(step.name);
+    case "throw":
+      throw new Error(step.name);
+    default:
+      return request(step, log, ctx);
+  }
+}
+
+function request(step: Single, log: string, ctx: Context): StepPromise<unknown> {
   switch (step.kind) {
     case "task":
-      return ctx.call(step.name, echo, step.input, { key: step.key });
+      return ctx.call(step.name, echo, step.input, { key: step.key, late: step.late });
     case "inline": {
       const body = (input: number): number => {
         appendFileSync(log, `${step.name}\n`);
         return input;
       };
-      return ctx.step(step.name, body, step.input);
+      return ctx.step(step.name, body, step.input, { late: step.late });
     }
     case "scope":
-      return ctx.scope(step.name, () => enter(step.name, step.steps));
-    case "repeat":
-      return ctx.repeat(step.name, 0, async (state) => {
-        await enter(`${step.name} ${state}`, step.steps);
-        return { done: state + 1 === ITERATIONS, value: state + 1 };
-      });
-    case "all":
-      return Promise.all(step.branches.map((steps) => interpret({ steps, log }, ctx)));
-    case "fail":
-      throw new Failure(step.name);
-    case "throw":
-      throw new Error(step.name);
+      return ctx.scope(step.name, () => enter(step.name, { steps: step.steps, log }, ctx));
+    case "wait": {
+      const options = { correlationKey: step.correlation_key, timeout: step.timeout_ms };
+      return ctx.waitForSignal(step.name, step.correlation_key === undefined ? ping : keyedPing, options);
+    }
+  }
+}
+
+function enter(line: string, program: Program, ctx: Context): Promise<unknown[]> {
+  appendFileSync(program.log, `${line}\n`);
+  return interpret(program, ctx);
+}
+
+async function cancelAfter(step: StepPromise<unknown>, trigger: Promise<unknown>): Promise<unknown> {
+  await trigger;
+  step.cancel();
+  try {
+    return await step;
+  } catch (error) {
+    if (error instanceof StepFailed && error.code === "STEP_CANCELLED") return error.code;
+    throw error;
   }
 }

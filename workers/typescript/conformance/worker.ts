@@ -3,7 +3,7 @@ import { appendFileSync, existsSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Failure, Worker } from "orbit-sdk";
 import { z } from "zod";
-import { echo, interpret } from "./function.js";
+import { interpret, uses } from "./function.js";
 
 const POLL_MS = 20;
 const version = "1.0.0";
@@ -66,6 +66,6 @@ worker.task("beat", { version, input: Beat }, ({ count, fail }, ctx) => {
 
 worker.task("big", { version, input: z.object({ bytes: z.int() }) }, ({ bytes }) => "x".repeat(bytes));
 
-worker.function("interpret", { version, uses: [echo] }, interpret);
+worker.function("interpret", { version: "1.1.0", alsoServes: [version], uses }, interpret);
 
 await worker.run({ graceMs: Number(env.ORBIT_GRACE_MS ?? 30_000) });
