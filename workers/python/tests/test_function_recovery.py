@@ -172,6 +172,36 @@ async def test_changed_code_is_suspended_until_the_change_is_declared(app, check
     assert app.bank.calls == app.bank.charges == [1, 2, 4]
 
 
+async def test_skipped_step_is_shown_as_skipped_and_replays(app, check):
+    def release(*, checks_fraud):
+        async def code(_, ctx):
+            verdict = await ctx.step("fraud", app.bank.charge, 1, late="skip") if checks_fraud else "unchecked"
+            await ctx.wait_for_signal("go", GO)
+            await ctx.wait_for_signal("last", GO)
+            return [verdict]
+
+        return code
+
+    execution = await app.run_until("main.go@1", release(checks_fraud=False), GO)
+    await execution.signal("go")
+    async with app.serve(code := release(checks_fraud=True), GO):
+        await event(execution, "StepAdded", "main.last@1")
+    assert {key: unit["status"] async for key, unit in execution.units("main.fraud")} == {"main.fraud@1": "SKIPPED"}
+    assert await check(code) == (0, "1 passed, 0 failed, 0 unchecked\n")
+    await execution.signal("go")
+    assert (await app.resume(code, GO), app.bank.calls) == ([None], [])
+
+
+async def test_key_of_a_step_is_its_label(app):
+    async def code(_, ctx):
+        for key in ("parcel-7", 8, "é" * 300, None):
+            await ctx.step("ship", abs, 1, key=key)
+
+    await app.run(code)
+    labels = [it["spec"].get("label") async for it in app.execution.history() if it["type"] == "StepAdded"]
+    assert labels == ["parcel-7", "8", "é" * 128, None]
+
+
 @pytest.mark.usefixtures("no_retries")
 async def test_late_step_with_a_new_name_and_input_suspends(app, check):
     def release(name, cents, **options):

@@ -1,12 +1,16 @@
 """Signals in races, cancelled waits and new runs."""
 
 import asyncio
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import date
+from functools import partial
 
 import pytest
 from function_support import REFUND, event
-from orbit_sdk import Done, Signal, StepFailed
+from orbit_sdk import Done, Failure, Signal, StepFailed
+from orbit_sdk._functions.activation import Activation
+from orbit_sdk._functions.replay import Replay
 
 A, B = Signal("a", int), Signal("b", int)
 
@@ -77,15 +81,270 @@ async def test_race_loses_no_buffered_signal(app, either, race):
     assert_all_arrive_in_order(await app.resume(code, A, B, worker=either), 8)
 
 
-@pytest.mark.parametrize("race", [durable_race, native_race, native_race_of_scopes])
-async def test_signal_that_a_loser_has_consumed_is_reported(app, race, caplog):
-    async with app.serve(code := collector(race, 1), A, B, worker=app.worker(max_idle_functions=0)):
-        app.execution = await app.start()
+async def park(app, code, *uses, input=None):
+    """Starts an execution, and leaves it without a worker as soon as it waits."""
+    async with app.serve(code, A, B, *uses, worker=app.worker(max_idle_functions=0)):
+        app.execution = await app.start(input)
         await event(app.execution, "StepSucceeded", "main.@1")
-    await app.execution.signal("a", 0)
-    await app.execution.signal("b", 1)
+
+
+async def send(app, **payloads):
+    for name, payload in payloads.items():
+        await app.execution.signal(name, payload)
+
+
+def next_signal(ctx, signal):
+    """A lost signal fails the test after the timeout."""
+    return ctx.wait_for_signal("later", signal, timeout="2s")
+
+
+@pytest.mark.parametrize("race", RACES)
+async def test_signal_of_a_loser_reaches_the_next_wait(app, either, race, caplog):
+    async def code(_, ctx):
+        return [await race(ctx), await next_signal(ctx, B)]
+
+    await park(app, code)
+    await send(app, a=0, b=1)
+    assert await app.resume(code, A, B, worker=either) == [0, 1]
+    assert "may be lost" not in caplog.text
+
+
+@pytest.mark.parametrize("race", [durable_race, native_race])
+async def test_loop_over_a_race_gets_all_signals(app, race):
+    await park(app, code := collector(race, 20))
+    for number in range(20):
+        await app.execution.signal("ab"[number % 2], number)
+    assert_all_arrive_in_order(await app.resume(code, A, B), 20)
+
+
+WAITS = {
+    "wait": lambda ctx: ctx.wait_for_signal("wait", B),
+    "scope": lambda ctx: ctx.scope("inner", lambda: ctx.wait_for_signal("wait", B)),
+    "race": lambda ctx: ctx.race("first", ctx.wait_for_signal("wait", B), ctx.sleep("day", "1d")),
+    "gather": lambda ctx: asyncio.gather(ctx.wait_for_signal("wait", B), ctx.sleep("day", "1d")),
+}
+
+
+def cancels(wait):
+    async def code(_, ctx):
+        task = asyncio.ensure_future(wait(ctx))
+        await ctx.wait_for_signal("stop", A)
+        task.cancel()
+        with suppress(asyncio.CancelledError):
+            return f"the cancelled task has returned {await task}"
+        await ctx.step("pay", abs, 1)
+        return await next_signal(ctx, B)
+
+    return code
+
+
+@pytest.mark.parametrize("signals", [{"a": 0, "b": 1}, {"b": 1, "a": 0}], ids=["queued", "unread"])
+@pytest.mark.parametrize("wait", WAITS)
+async def test_cancelled_task_returns_its_signal(app, either, wait, signals):
+    await park(app, code := cancels(WAITS[wait]))
+    await send(app, **signals)
+    assert await app.resume(code, A, B, worker=either) == 1
+
+
+def lose_first_cancel(monkeypatch):
+    """The worker drops the activation, as in a crash, after its code has cancelled a step."""
+    send_update = Activation._send_update
+
+    def crash(self, replay):
+        if any(entry.action == "cancel" for entry in replay.outbox):
+            monkeypatch.setattr(Activation, "_send_update", send_update)
+            self._leave_with("restart")
+        else:
+            send_update(self, replay)
+
+    monkeypatch.setattr(Activation, "_send_update", crash)
+
+
+@pytest.mark.parametrize("signals", [{"a": 0, "b": 1}, {"b": 1, "a": 0}], ids=["queued", "unread"])
+async def test_cancel_survives_a_crash_before_its_entry(app, monkeypatch, signals):
+    await park(app, code := cancels(WAITS["wait"]))
+    await send(app, **signals)
+    lose_first_cancel(monkeypatch)
+    assert await app.resume(code, A, B) == 1
+
+
+async def with_timeout(operation):
+    async with asyncio.timeout(1):
+        return await operation
+
+
+def times_out(limit, wait):
+    async def code(_, ctx):
+        try:
+            outcome = await limit(wait(ctx))
+        except TimeoutError:
+            outcome = "timed out"
+        return [outcome, await next_signal(ctx, B if outcome == "timed out" else A)]
+
+    return code
+
+
+async def signal_after_the_timer(app, code):
+    await park(app, code)
+    await event(app.execution, "StepSucceeded", "main.asyncio_timer@1")
+    await send(app, b=1)
+
+
+@pytest.mark.parametrize(
+    ("limit", "wait"), [(with_timeout, "wait"), (with_timeout, "race"), (partial(asyncio.wait_for, timeout=1), "race")]
+)
+async def test_timeout_returns_a_signal_that_arrives_after_it(app, monkeypatch, limit, wait):
+    await signal_after_the_timer(app, code := times_out(limit, WAITS[wait]))
+    lose_first_cancel(monkeypatch)
+    assert await app.resume(code, A, B) == ["timed out", 1]
+
+
+def act_as_0_9_0(patch):
+    """That release sends no `seen`, and ignores `is_revocable`."""
+    send_request, receive = Activation._send, Replay.receive
+
+    def send_without_seen(self, **fields):
+        for entry in fields.get("entries", ()):
+            entry.ClearField("seen")
+        return send_request(self, **fields)
+
+    def receive_as_final(self, result):
+        result.is_revocable = False
+        receive(self, result)
+
+    patch.setattr(Activation, "_send", send_without_seen)
+    patch.setattr(Replay, "receive", receive_as_final)
+
+
+async def test_replay_delivers_the_result_that_an_older_worker_has_delivered(app, monkeypatch):
+    async def code(_, ctx):
+        first = await asyncio.wait_for(WAITS["race"](ctx), 1)
+        return [first.value, await ctx.wait_for_signal("last", B)]
+
+    await signal_after_the_timer(app, code)
+    with monkeypatch.context() as patch:
+        act_as_0_9_0(patch)
+        async with app.serve(code, A, B):
+            await event(app.execution, "StepAdded", "main.last@1")
+    await send(app, b=2)
+    assert await app.resume(code, A, B) == [1, 2]
+
+
+async def test_lost_signal_of_an_older_workers_wait_is_reported(app, monkeypatch, caplog):
+    with monkeypatch.context() as patch:
+        act_as_0_9_0(patch)
+        await park(app, code := collector(native_race, 1))
+    await send(app, a=0, b=1)
     assert await app.resume(code, A, B) == [0]
     assert f"the signal b for execution {app.execution.id} may be lost" in caplog.text
+
+
+async def without_cancel(ctx):
+    tasks = [asyncio.create_task(ctx.wait_for_signal(it.name, it)) for it in (A, B)]
+    done, pending = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    await ctx.step("pay", abs, 1)
+    return done.pop().result(), pending.pop()
+
+
+@pytest.mark.parametrize("fails", [False, True])
+async def test_unread_signal_of_a_loser_returns_at_the_end_of_its_scope(app, either, fails):
+    async def code(_, ctx):
+        async def body():
+            await without_cancel(ctx)
+            if fails:
+                raise Failure("DECLINED")
+
+        with suppress(StepFailed):
+            await ctx.scope("inner", body)
+        return await next_signal(ctx, B)
+
+    await park(app, code)
+    await send(app, a=0, b=1)
+    assert await app.resume(code, A, B, worker=either) == 1
+
+
+async def test_redrive_gives_a_loser_its_signal_again(app):
+    errors = [Failure("DECLINED", retryable=False)]
+
+    def flaky():
+        if errors:
+            raise errors.pop()
+
+    async def code(_, ctx):
+        first, loser = await without_cancel(ctx)
+        await ctx.step("flaky", flaky)
+        return [first, await loser]
+
+    await park(app, code)
+    await send(app, a=0, b=1)
+    async with app.serve(code, A, B):
+        await event(app.execution, "WorkflowFailed")
+    assert await app.redrive(code, A, B) == [0, 1]
+
+
+async def read_by_await(task):
+    await task
+
+
+async def read_by_wait(task):
+    await asyncio.wait([task])
+
+
+async def read_by_done(task):
+    assert task.done()
+
+
+@pytest.mark.parametrize("read", [read_by_await, read_by_wait, read_by_done])
+async def test_signal_that_the_code_has_read_does_not_return(app, read):
+    async def code(_, ctx):
+        if ctx.run == 2:
+            return await next_signal(ctx, B)
+        _, loser = await without_cancel(ctx)
+        await read(loser)
+        loser.cancel()
+        ctx.continue_as_new(None)
+
+    await park(app, code)
+    await send(app, a=0, b=1)
+    await send(app, b=2)
+    assert await app.resume(code, A, B) == 2
+
+
+async def test_loser_that_keeps_a_signal_from_a_later_wait_is_listed(app):
+    async def code(_, ctx):
+        await without_cancel(ctx)
+        return await ctx.wait_for_signal("later", B)
+
+    await park(app, code)
+    await send(app, a=0, b=1)
+    async with app.serve(code, A, B):
+        message = (await asyncio.wait_for(event(app.execution, "StepSuspended"), 10))["error"]["message"]
+        assert "main.b@1 at test_function_signals.py" in message and "cancel or await the pending tasks" in message
+        await send(app, b=2)
+        assert await app.execution.result() == 2
+
+
+@pytest.mark.parametrize("ends", ["return", "continue_as_new"])
+async def test_listener_returns_the_signal_that_it_has_not_seen(app, either, ends):
+    async def code(_, ctx):
+        async def listen():
+            while True:
+                await ctx.step("pay", app.bank.charge, await ctx.wait_for_signal("add", B))
+
+        async def body():
+            asyncio.create_task(listen())
+            await ctx.wait_for_signal("stop", A)
+
+        if ends == "return":
+            await ctx.scope("inner", body)
+        elif ctx.run == 1:
+            await body()
+            ctx.continue_as_new(None)
+        return await next_signal(ctx, B)
+
+    await park(app, code)
+    await send(app, a=0, b=1)
+    assert (await app.resume(code, A, B, worker=either), app.bank.calls) == (1, [])
 
 
 async def test_listener_takes_no_further_signal_from_the_next_run(app):

@@ -113,7 +113,8 @@ class Activation:
             self._session.forget(job)  # The step keeps its attempts for the corrected code.
         elif is_live and succeeded and self._may_continue_after(job):
             output, self._completed[job.task.token] = job.result.complete.output, job
-            replay.outbox.append(pb.FunctionEntry(action="complete", token=job.task.token, payload=output))
+            seen = replay.results.seen
+            replay.outbox.append(pb.FunctionEntry(action="complete", token=job.task.token, payload=output, seen=seen))
             replay.receive(pb.FunctionStep(step=key, payload=output))
         else:
             self._session.report(job)
@@ -156,8 +157,9 @@ class Activation:
         self._leave_with("restart" if self.replay.outbox else "park")
 
     def _leave_with(self, action: str) -> None:
+        assert self.replay
         self._is_leaving = True
-        self._send(entries=[pb.FunctionEntry(action=action)])
+        self._send(entries=[pb.FunctionEntry(action=action, seen=self.replay.results.seen)])
 
     def end(self, failure: Failure | None = None) -> None:
         """Gives up the token. Running bodies continue, and report their results like other tasks."""

@@ -93,6 +93,7 @@ class FailedTasks:
     """The code may still await a task that has failed, so only the end of its scope makes that a mistake.
 
     While the function only waits, a suspended inline step lists it as a problem, until the code awaits the task.
+    The same holds for a loser of `asyncio.wait` that keeps a signal from a later wait.
     """
 
     def __init__(self, replay: "Replay") -> None:
@@ -107,13 +108,13 @@ class FailedTasks:
         for key, (task, error) in failed.items():
             if task.scope.has_returned:
                 replay.fail(_describe_failure(error))
-            elif key not in self._open | self._ended and self._needs_listing(task):
-                self._open.add(key)
-                request = self._listing(key, error)
-                replay.emit(pb.FunctionEntry(action="add", step=key, spec=_json.encode(request.spec)), replay.root)
-            if key in self._open and key not in replay.open and not replay.root.is_closed:
-                replay.open_internal(self._listing(key, error))
-        for key in sorted(self._open - failed.keys()):
+            else:
+                # The code that has called `asyncio.wait` gets the task when that returns.
+                self._list(self._listing(key, _line_of(error), _describe_failure(error)), may_add=not task.is_raced)
+        losers = {f"{replay.root.key}.{LISTING}@u{digest(it.key)}": it for it in replay.unread.blocking_losers()}
+        for key, wait in losers.items():
+            self._list(self._listing(key, wait.spec["source"], _describe_loser(wait)), may_add=True)
+        for key in sorted(self._open - failed.keys() - losers.keys()):
             self._open.remove(key)
             self._ended.add(key)
             if key in replay.open:
@@ -136,16 +137,23 @@ class FailedTasks:
         loop.failed_tasks = [task for task, _ in found.values()]
         return found
 
-    def _needs_listing(self, task: Task) -> bool:
-        is_busy = any(it.kind in WORK and it.name != LISTING for it in self._replay.open.values())
-        # The code that has called `asyncio.wait` gets the task when that returns. A test runs no body.
-        return not (is_busy or task.is_raced or self._replay.is_mocked)
+    def _list(self, listing: Request, *, may_add: bool) -> None:
+        replay, key = self._replay, listing.key
+        # A test runs no body.
+        if may_add and key not in self._open | self._ended and not (replay.is_mocked or self._is_busy()):
+            self._open.add(key)
+            replay.emit(pb.FunctionEntry(action="add", step=key, spec=_json.encode(listing.spec)), replay.root)
+        if key in self._open and key not in replay.open and not replay.root.is_closed:
+            replay.open_internal(listing)
 
-    def _listing(self, key: str, error: Exception) -> Request:
+    def _is_busy(self) -> bool:
+        return any(it.kind in WORK and it.name != LISTING for it in self._replay.open.values())
+
+    def _listing(self, key: str, source: str, message: str) -> Request:
         def fail(_: object) -> None:
-            raise Failure("UNHANDLED_FAILURE", _describe_failure(error), retryable=False)
+            raise Failure("UNHANDLED_FAILURE", message, retryable=False)
 
-        spec = {"kind": "inline", "source": _line_of(error), "suspend": True}
+        spec = {"kind": "inline", "source": source, "suspend": True}
         return Request(self._replay.root, LISTING, key, spec, handler=Handler(fail, Options()))
 
 
@@ -167,6 +175,13 @@ def _describe_failure(error: Exception) -> str:
     else:
         subject = _failures.unhandled(error, stack_trace=False).message
     return f"the code never handles {subject}, in a task at {_line_of(error)}; await the task, or catch the error in it"
+
+
+def _describe_loser(wait: Request) -> str:
+    return (
+        f"{wait} has lost an asyncio.wait and then taken the signal {wait.spec['target']}, for which a later step "
+        "waits; cancel or await the pending tasks, or use ctx.race"
+    )
 
 
 def _line_of(error: Exception) -> str:

@@ -1,7 +1,7 @@
 """Delays the entries that must follow others. The order in which the code sees results stays as recorded.
 
 - A cancelled task sees `CancelledError` at once, but the node needs time to stop and compensate its step.
-- Competing waits go one at a time. Otherwise each would consume a buffered signal, and only one would be used.
+- Competing waits go one at a time. Otherwise each would take a buffered signal, which an older node cannot return.
 """
 
 from collections import deque

@@ -37,7 +37,7 @@ class History:
             self._activate(scope, event)
         elif kind == "StepClosing":
             self._open.discard(key)
-        elif kind == "StepSucceeded" or (kind == "StepFailed" and "#" not in segment):
+        elif kind in ("StepSucceeded", "StepSkipped") or (kind == "StepFailed" and "#" not in segment):
             self._resolve(key, event)
         elif kind == "WorkflowRedriven":
             for step in event["steps"]:

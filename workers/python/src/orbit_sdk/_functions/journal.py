@@ -89,6 +89,7 @@ class Journal:
         # Stopping such a block would compensate the steps that it has finished.
         self.open_retired_block: str | None = None
         self.retired_waits = RetiredWaits()
+        self.last_retired_result = 0
         # The steps that the SDK has added for itself. The code does not request them.
         self.internal: dict[str, pb.FunctionStep] = {}
         # The steps of finished blocks, if the replay enters those.
@@ -105,6 +106,7 @@ class Journal:
                     self.open_retired_block = self.open_retired_block or step.step
                 elif not step.seq and spec["kind"] not in ("task", "workflow", "signal"):
                     self.to_cancel.append(step.step)
+                self.last_retired_result = max(self.last_retired_result, step.seq)
                 # A finished block may have waits.
                 if spec["kind"] == "await" or (spec["kind"] in BLOCKS and step.seq):
                     self.retired_waits.add(step, spec)

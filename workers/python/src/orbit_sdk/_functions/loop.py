@@ -7,7 +7,7 @@ import logging
 import sys
 import zlib
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from .captured import Snapshot
@@ -42,6 +42,8 @@ class Scope:
         self.is_closed = False
         # True if the code has closed it by returning or by continuing as new.
         self.has_returned = False
+        # True if it has failed other than by a cancel. The node then returns none of its signals.
+        self.has_failed = False
         # True if it has only started waits and sleeps.
         self.only_waits = True
         # For a scope or iteration, the outer state when its body began.
@@ -63,7 +65,7 @@ SCOPE: contextvars.ContextVar[Scope] = contextvars.ContextVar("orbit_sdk.scope")
 class Task(asyncio.Task[Any]):
     """A task with a reproducible hash, because `asyncio.wait` and task groups iterate over sets of tasks.
 
-    It also notes which of asyncio's combinators watch it.
+    It also notes which of asyncio's combinators watch it, and whether the code has read its outcome.
     """
 
     def __init__(self, identity: str, scope: Scope, coroutine: Any, **options: Any) -> None:
@@ -82,25 +84,72 @@ class Task(asyncio.Task[Any]):
         self.has_waited = False
         # True if a timeout has cancelled it, but it went on with the result of a step.
         self.is_overdue = False
+        # True while an `asyncio.wait` or `as_completed` has it.
+        self.is_watched = False
+        # True once the code may know that it has finished.
+        self.is_read = False
+        # Set if its result is a revocable one of a step. It returns true if it has had the node take that back.
+        self.give_back: Callable[[], bool] | None = None
+        # After that, this future replaces the outcome. It is cancelled as soon as a waiting task would be.
+        self._replacement: asyncio.Future[Any] | None = None
         super().__init__(coroutine, **options)
 
     def __hash__(self) -> int:
         return self._hash
 
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
-        if getattr(callback, "__module__", None) == "asyncio.tasks":
+        module = getattr(callback, "__module__", None)
+        if module == "asyncio.tasks":
             if callback.__qualname__.startswith("gather."):
                 self._gathers.append(callback)
-            self.is_raced |= callback.__name__ in ("_on_completion", "_handle_completion")
-        super().add_done_callback(callback, **options)
+            if callback.__name__ in ("_on_completion", "_handle_completion"):
+                self.is_raced = self.is_watched = True
+            # Since Python 3.13, `as_completed` can yield the task itself.
+            self.is_read |= callback.__name__ == "_handle_completion"
+        elif module != __name__:
+            self.is_read = True
+        if self._replacement:
+            self._replacement.add_done_callback(lambda _: callback(self), **options)
+        else:
+            super().add_done_callback(callback, **options)
 
     def remove_done_callback(self, callback: Any, /) -> int:
         self.is_loser |= self.is_raced and not self.done()
+        self.is_watched = False
         return super().remove_done_callback(callback)
 
+    def done(self) -> bool:
+        is_done = self._replacement.done() if self._replacement else super().done()
+        self.is_read |= is_done
+        return is_done
+
+    def cancelled(self) -> bool:
+        return self._replacement.cancelled() if self._replacement else super().cancelled()
+
+    def result(self) -> Any:
+        self.is_read = True
+        return self._replacement.result() if self._replacement else super().result()
+
+    def exception(self) -> BaseException | None:
+        self.is_read |= not _is_called_by_combinator()
+        return self._replacement.exception() if self._replacement else super().exception()
+
+    def __await__(self) -> Generator[Any, None, Any]:
+        self.is_read = True
+        return self._replacement.__await__() if self._replacement else super().__await__()
+
     def cancel(self, msg: Any = None) -> bool:
+        # A combinator has already counted the task as finished, so it must be the one that cancels.
+        is_counted = self.is_watched or (self._gathers and not _is_called_by_combinator())
+        is_unread = super().done() and not (self.is_read or is_counted or self._replacement)
+        if is_unread and self.give_back and self.give_back():
+            self._log_traceback = False
+            self._replacement = self.get_loop().create_future()
+            self.get_loop().call_soon(self._replacement.cancel, msg)
+        if self._replacement:
+            return not self._replacement.done()
         # asyncio would count the exception as retrieved. That is right for a single step, which is no longer needed.
-        if self.done() and inspect.iscoroutine(self.get_coro()):
+        if super().done() and inspect.iscoroutine(self.get_coro()):
             return False
         return super().cancel(msg)
 
@@ -110,6 +159,10 @@ class Task(asyncio.Task[Any]):
         return [
             it["outer"] for it in variables if "outer" in it and bool(it.get("return_exceptions")) == return_exceptions
         ]
+
+
+def _is_called_by_combinator() -> bool:
+    return sys._getframe(2).f_globals.get("__name__") == "asyncio.tasks"
 
 
 def current_task() -> Task | None:

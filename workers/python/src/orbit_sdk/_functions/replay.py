@@ -25,8 +25,11 @@ from .results import Results
 from .signals import Signals
 from .step import Abort, Request, source_line
 from .trials import Trials
+from .unread import UnreadResults
 
 IDLE_SECONDS = 300.0
+# The node keeps no more of a label.
+LABEL_LENGTH = 256
 
 
 class Replay:
@@ -59,7 +62,8 @@ class Replay:
         self.loop = Loop(task.idempotency_key, self.root, self.refuse, lambda delay: waiting.start_timer(self, delay))
         self.outbox: deque[pb.FunctionEntry] = deque()
         self.signals = Signals()
-        self.gate = Gate(self.outbox, self._is_void)
+        self.unread = UnreadResults(self)
+        self.gate = Gate(self.outbox, self.is_void)
         self.results = Results(self)
         self._failed_tasks = background.FailedTasks(self)
         self.failure: Failure | None = None
@@ -84,7 +88,7 @@ class Replay:
         # The open scopes by their path of names. A sample has only the newest of each.
         self._scope_paths: Counter[str] = Counter()
         # Entries, and steps with late="skip", that wait until the code is blocked after the end of the replay.
-        self._held = [Pending(pb.FunctionEntry(action="cancel", step=key)) for key in self.journal.to_cancel]
+        self._held = [Pending(pb.FunctionEntry(action="cancel", step=key, seen=0)) for key in self.journal.to_cancel]
         self._skippable: list[Request] = []
         if block := self.journal.open_retired_block:
             self.fail(f"the retired step {block} is still open; keep its code until it ends", "FUNCTION_DIVERGED")
@@ -109,8 +113,10 @@ class Replay:
         self._failed_tasks.receive(result)
         if key in self.open or key in self.gate.stopping or key in self.signals.stopped:
             self.results.add(result)
-            if key in self.open and self.open[key].inner:
-                self.decided.add(key)
+            if request := self.open.get(key):
+                self.unread.receive(request, result)
+                if request.inner:
+                    self.decided.add(key)
         elif key in self.journal.unrequested:
             self.journal.results[key] = result
         else:
@@ -210,6 +216,8 @@ class Replay:
     def end(self, scope: Scope, entry: pb.FunctionEntry) -> None:
         """Ends a scope or the function with this entry."""
         if not scope.is_closed:
+            scope.has_failed = entry.action == "fail"
+            self.unread.give_back_in(scope, only_waits=scope.has_failed)
             self._close_scope(scope)
             self.emit(entry, scope)
             self.expect_result(scope)
@@ -317,11 +325,13 @@ class Replay:
         message = self.journal.retired_waits.describe_conflict(request) or self.unverified.describe_conflict(request)
         if message := message or self.journal.describe_reordering(request):
             self.fail(message, "FUNCTION_DIVERGED")
-        elif request.kind != "iteration" and not self._is_void(request.scope):
+        elif request.kind != "iteration" and not self.is_void(request.scope):
             self._note_step(request)
             if self.build_id and self._is_sample_enough():
                 request.spec["build_id"] = self.build_id
             entry = pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(request.spec))
+            if request.user_key is not None:
+                entry.label = request.user_key[:LABEL_LENGTH]
             is_local = request.kind == "repeat" or (request.kind == "inline" and not self.is_mocked)
             if request.input != b"null" and (not is_local or "compensate" in request.spec):
                 entry.payload = request.input
@@ -364,19 +374,43 @@ class Replay:
 
     def cancel(self, request: Request) -> None:
         self.signals.note_stop(request)
+        self.unread.discard(request)
+        if request.inner:
+            self.unread.give_back_in(request.inner)
         self.forget(request)
         if request not in self._skippable:
             self.gate.note_cancel(request)
-            entry = pb.FunctionEntry(action="cancel", step=request.key)
-            if not self._is_void(request.scope):
-                self._held.append(Pending(entry, request.late_root))
+            self.emit_cancel(request)
+
+    def emit_cancel(self, request: Request) -> pb.FunctionEntry | None:
+        """Cancels a step whose result the code has not read. Returns the entry, unless it would have no effect."""
+        if self.is_void(request.scope):
+            return None
+        seen = 0 if 0 < request.revocable_seq <= self.results.seen else self.results.seen
+        entry = pb.FunctionEntry(action="cancel", step=request.key, seen=seen)
+        self._held.append(Pending(entry, request.late_root))
+        return entry
+
+    def awaits_revocation(self, request: Request, result: pb.FunctionStep) -> bool:
+        """Takes a result that is due. True if a timeout's cancel takes it back, so that a second one follows."""
+        entry = request.cancel_entry
+        if entry is None or not result.is_revocable or result.seq <= entry.seen:
+            return False
+        # Entries apply in order. With later steps recorded, the cancel came from an older worker, which delivered this.
+        if self.is_replaying and any(it.entry is entry for it in self._held):
+            self._held = [it for it in self._held if it.entry is not entry]
+            return False
+        self._expected.add(request.key)
+        return True
 
     def emit(self, entry: pb.FunctionEntry, scope: Scope, request: Request | None = None) -> None:
-        if not self._is_void(scope):
+        if not self.is_void(scope):
+            # Earlier code has received the results of the retired steps.
+            entry.seen = max(self.results.seen, self.journal.last_retired_result)
             follows = tuple(self.gate.just_cancelled) if request else ()
             self._held.append(Pending(entry, (request or scope).late_root, request, follows))
 
-    def _is_void(self, scope: Scope | None) -> bool:
+    def is_void(self, scope: Scope | None) -> bool:
         while scope and not scope.is_finished and scope.key not in self.decided:
             scope = scope.parent
         return scope is not None
@@ -398,6 +432,7 @@ class Replay:
 
     def _close_scope(self, scope: Scope) -> None:
         self.loop.close_scope(scope)
+        self.signals.note_unread(self.unread.take(scope))
         for key in list(scope.open_steps):
             self.signals.note_stop(self.open[key])
             self.forget(self.open[key])

@@ -24,6 +24,8 @@ class Results:
     def __init__(self, replay: "Replay") -> None:
         self._replay = replay
         self._heap: list[tuple[float, str, pb.FunctionStep]] = []
+        # The `seq` of the newest result that has had its turn.
+        self.seen = 0
         # True while the code reacts to one of asyncio's timers.
         self.is_timeout = False
         # Under `orbit test`, both runs of a case must generate the same defaults.
@@ -48,8 +50,11 @@ class Results:
         if not self._heap:
             return False
         _, key, result = heapq.heappop(self._heap)
+        if (request := replay.open.get(key)) and replay.awaits_revocation(request, result):
+            return True
+        self.seen = max(self.seen, result.seq)
         replay.gate.stopping.pop(key, None)
-        replay.signals.note_result(result, request := replay.open.get(key))
+        replay.signals.note_result(result, request)
         if request:
             self.is_timeout = request.is_timer
             self._deliver(request, result)
@@ -71,7 +76,10 @@ class Results:
 
     def _deliver(self, request: Request, result: pb.FunctionStep) -> None:
         replay, scope = self._replay, request.scope
+        if request.inner and result.HasField("error_code") and result.error_code != "STEP_CANCELLED":
+            request.inner.has_failed = True
         replay.forget(request)
+        replay.unread.note_delivery(request)
         if replay.trials and request.late and not request.is_skipped:
             replay.trials.results[request.key] = result
         if request.inner and not request.inner.is_new and not request.inner.is_finished:

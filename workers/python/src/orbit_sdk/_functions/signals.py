@@ -1,6 +1,10 @@
-"""Reports the signals that a wait has consumed without any effect. The node cannot take them back."""
+"""Reports the signals that had no effect, and that the node does not return to the buffer.
+
+That happens in a block that fails, and for a wait that an older node or worker has recorded.
+"""
 
 import logging
+from collections.abc import Iterable
 
 from .._gen import worker_pb2 as pb
 from .loop import Scope
@@ -20,9 +24,13 @@ class Signals:
         self.stopped: dict[str, Request] = {}
         # For a block, the last wait whose signal its code has received, unless it has added another step since.
         self._received: dict[str, Request] = {}
-        self._lost: list[Request] = []
+        # The waits whose signal had no effect.
+        self._unused: dict[str, Request] = {}
+        # True once the node has shown that it returns the signals of this run.
+        self._node_returns = False
 
     def note_step(self, request: Request) -> None:
+        self._node_returns |= "returns_signal" in (request.recorded or ())
         if request.kind != "await":
             self._received.pop(request.scope.key, None)
 
@@ -32,24 +40,37 @@ class Signals:
             if len(self.stopped) > MAX_STOPPED:
                 del self.stopped[next(iter(self.stopped))]
 
+    def note_unread(self, requests: Iterable[Request]) -> None:
+        """Takes the steps of a closed scope whose signals the SDK could not give back."""
+        self._unused |= {it.key: it for it in requests if it.kind == "await"}
+
     def note_result(self, result: pb.FunctionStep, request: Request | None) -> None:
         """Takes each result in its turn. `request` is None if the code no longer waits for it."""
+        self._node_returns |= result.is_revocable
         stopped = self.stopped.pop(result.step, None)
         if result.seq and not result.HasField("error_code"):
             if stopped:
-                self._lost.append(stopped)
+                self._unused[stopped.key] = stopped
             elif request and request.kind == "await" and request.scope.kind in ("scope", "iteration"):
                 self._received[request.scope.key] = request
         if (received := self._received.pop(result.step, None)) and (request is None or result.error_code in STOP_CODES):
-            self._lost.append(received)
+            self._unused[received.key] = received
         for block in [block for block in self._received if result.step in blocks_around(block)]:
-            self._lost.append(self._received.pop(block))
+            received = self._received.pop(block)
+            self._unused[received.key] = received
 
     def report(self, execution: str) -> None:
-        for wait in self._lost:
-            message = "the signal %s for execution %s may be lost: %s has consumed it, but was stopped"
-            log.warning(message, wait.spec["target"], execution, wait)
-        self._lost.clear()
+        for wait in self._unused.values():
+            if not self._is_returned(wait):
+                message = "the signal %s for execution %s may be lost: %s has consumed it, but was stopped"
+                log.warning(message, wait.spec["target"], execution, wait)
+        self._unused.clear()
+
+    def _is_returned(self, wait: Request) -> bool:
+        scope: Scope | None = wait.scope
+        while scope and not scope.has_failed:
+            scope = scope.parent
+        return scope is None and ("returns_signal" in wait.recorded if wait.recorded else self._node_returns)
 
 
 def is_competing(wait: Request) -> bool:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from .. import _json
 from .._errors import Failure
+from .._gen import worker_pb2 as pb
 from .._handler import Handler
 from .loop import Scope, Task
 
@@ -99,6 +100,10 @@ class Request:
     task: Task | None = None
     # The turn of the code in which it has started.
     turn: int = 0
+    # The `seq` of its result, if a cancel can take that back.
+    revocable_seq: int = 0
+    # The entry with which a timeout has cancelled it, while the code waits for the outcome.
+    cancel_entry: pb.FunctionEntry | None = None
 
     @property
     def kind(self) -> str:

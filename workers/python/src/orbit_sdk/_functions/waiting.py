@@ -5,7 +5,6 @@ import math
 from collections.abc import Generator
 from typing import TYPE_CHECKING, Any
 
-from .._gen import worker_pb2 as pb
 from . import background
 from .journal import BLOCKS, EFFECTS
 from .loop import Task, current_task
@@ -46,9 +45,11 @@ def start(replay: "Replay", request: Request) -> None:
 
 
 def _time_out(replay: "Replay", request: Request, task: Task) -> Generator[Any, Any, Any]:
-    """Stops a step after a timeout. If it has finished meanwhile, the code gets its result, since its effect stays."""
+    """Stops a step after a timeout. If it has finished with an effect meanwhile, the code gets its result."""
     request.future = replay.loop.create_future()
-    replay.emit(pb.FunctionEntry(action="cancel", step=request.key), request.scope)
+    if request.inner:
+        replay.unread.give_back_in(request.inner)
+    request.cancel_entry = replay.emit_cancel(request)
     replay.decided.add(request.key)
     try:
         value = yield from request.future.__await__()

@@ -1,0 +1,96 @@
+"""Gives back the signals of results that no code has read.
+
+The node knows only `seen`, the last delivered result. But a task such as `create_task(ctx.wait_for_signal(…))` can
+hold a result that the code never asks for. A `cancel` takes that back, when the code cancels the task or leaves its
+scope. In a replay the step is then still open at that point, which the code cannot tell apart.
+"""
+
+from collections.abc import Iterator
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from .._gen import worker_pb2 as pb
+from .background import WAITS
+from .loop import Scope, Task
+from .step import Request, Step
+
+if TYPE_CHECKING:
+    from .replay import Replay
+
+
+class UnreadResults:
+    """The revocable results that are queued, or that wait in the task of their step."""
+
+    def __init__(self, replay: "Replay") -> None:
+        self._replay = replay
+        self._requests: dict[Scope, dict[str, Request]] = {}
+
+    def receive(self, request: Request, result: pb.FunctionStep) -> None:
+        request.revocable_seq = result.seq if result.is_revocable else 0
+        if request.revocable_seq and request.future:
+            self._requests.setdefault(request.scope, {})[request.key] = request
+
+    def note_delivery(self, request: Request) -> None:
+        task = request.task
+        # The code of a block may have put the signal into an outer variable.
+        has_effect = request.enter and self._replay.has_outer_writes
+        if request.revocable_seq and task and _step_of(task) is request and not has_effect:
+            task.give_back = partial(self._give_back_cancelled, request, task)
+        else:
+            self.discard(request)
+
+    def discard(self, request: Request) -> None:
+        self._requests.get(request.scope, {}).pop(request.key, None)
+
+    def give_back_in(self, scope: Scope, *, only_waits: bool = False) -> None:
+        """Precedes the entry that ends the scope. A redrive after a failure reopens a cancelled wait, but no block."""
+        for request in self.take(scope):
+            if request.kind == "await" or not only_waits:
+                self._replay.emit_cancel(request)
+        for key in scope.open_steps:
+            if inner := self._replay.open[key].inner:
+                self.give_back_in(inner, only_waits=only_waits)
+
+    def take(self, scope: Scope) -> list[Request]:
+        return list(filter(_is_unread, self._requests.pop(scope, {}).values()))
+
+    def blocking_losers(self) -> Iterator[Request]:
+        """The losers of `asyncio.wait` that hold the signal for which a later wait is open."""
+        losers = []
+        for request in [it for requests in self._requests.values() for it in requests.values()]:
+            if not _is_unread(request):
+                self.discard(request)
+            elif request.kind == "await" and request.task and request.task.is_loser and not request.task.is_watched:
+                losers.append(request)
+        if losers:
+            newest = {_signal_of(it): it.turn for it in self._replay.open.values() if it.kind == "await"}
+            yield from (it for it in losers if newest.get(_signal_of(it), 0) > it.turn)
+
+    def _give_back_cancelled(self, request: Request, task: Task) -> bool:
+        """False if a replay, in which the cancel finds an open step, could behave differently."""
+        replay = self._replay
+        # A step that is recorded after a cancel without effect may depend on the result.
+        if replay.is_replaying or request.scope.is_closed or replay.is_void(request.scope):
+            return False
+        gathers: list[Any] = [*task.gathers(), *task.gathers(return_exceptions=True)]
+        members = (_step_of(member) for gather in gathers for member in gather._children)
+        if (request.enter and replay.results.is_timeout) or not all(it and it.kind in WAITS for it in members):
+            return False
+        self.discard(request)
+        replay.emit_cancel(request)
+        return True
+
+
+def _step_of(task: object) -> Request | None:
+    """The step that a task runs without any code of the user."""
+    step = task.get_coro() if isinstance(task, Task) else None
+    return step._request if isinstance(step, Step) else None
+
+
+def _is_unread(request: Request) -> bool:
+    task = request.task
+    return not (task and task.give_back and task.is_read)
+
+
+def _signal_of(wait: Request) -> tuple[str, str | None]:
+    return wait.spec["target"], wait.spec.get("key")
