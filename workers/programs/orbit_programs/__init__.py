@@ -5,5 +5,5 @@ In reading order:
 - `program` is the language, `generator` makes a program from a seed, and `edits` changes one.
 - `interpreter` says what a run must do, and `properties` compares that with an `observation`.
 - `languages` turns programs into source code, which `simulated_host` or `node_host` runs.
-- `runner` ties those together, with `known_faults` and `shrinker`.
+- `runner` ties those together, with `shrinker`.
 """

@@ -38,10 +38,6 @@ class Kind(StrEnum):
 class Violation:
     kind: Kind
     detail: str
-    form: Form | None = None
-    """The form of the statement concerned."""
-    is_in_stopped_code: bool = False
-    """The statement is in a branch or task that the program stops or abandons."""
 
 
 def violations(case: Case, seen: Observation) -> list[Violation]:
@@ -87,8 +83,7 @@ def _either(old: Expectation, new: Expectation, subject: int) -> Expectation:
 
 
 def _about(action: Action, kind: Kind, detail: str) -> Violation:
-    form = action.statement.form
-    return Violation(kind, f"{action.label} ({form}) {detail}", form, not action.is_required)
+    return Violation(kind, f"{action.label} ({action.statement.form}) {detail}")
 
 
 def _safety(expected: Expectation, seen: Observation) -> Iterator[Violation]:
@@ -174,6 +169,5 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     if not lost:
         yield Violation(Kind.LOST_SIGNAL, f"{seen.accepted_signals} accepted, {seen.buffered_signals} buffered")
     forms = {it.id: it.form for it in case.program.statements()}
-    stopped = {it.statement.id for it in expected.actions if not it.is_required}
     for id, payload in lost:
-        yield Violation(Kind.LOST_SIGNAL, f"statement {id} ({forms[id]}) consumed {payload}", forms[id], id in stopped)
+        yield Violation(Kind.LOST_SIGNAL, f"statement {id} ({forms[id]}) consumed {payload}")

@@ -8,8 +8,8 @@ from pathlib import Path
 
 from . import node_host, simulated_host
 from .generator import Case, Host, generate
-from .known_faults import KNOWN_FAULTS, KnownFault
 from .languages import Language
+from .observation import Observation
 from .properties import Kind, Violation, violations
 from .shrinker import shrink
 
@@ -23,41 +23,28 @@ class Runner:
     language: Language
     host: Host
     max_shrinks: int = 3
-    known_faults: Sequence[KnownFault] = KNOWN_FAULTS
     counts: Counter[str] = field(default_factory=Counter)
-    """The number of programs by status, by known fault, and in all."""
+    """The number of programs by status, and in all."""
 
     def failures(self, seeds: range) -> Iterator[str]:
-        """Yields a report for each failing seed, and for each known fault that has gone."""
-        faults = self.known_faults if self.host is Host.SIMULATED else ()
+        """Yields a report for each failing seed."""
         size = BATCH_SIZES[self.host]
         for start in range(0, len(seeds), size):
             cases = [generate(seed, self.host) for seed in seeds[start : start + size]]
-            results = self._judge([*cases, *(it.witness for it in faults)], counted=len(cases))
-            for fault, found in zip(faults, results[len(cases) :], strict=True):
-                if not any(map(fault.explains, found)):
-                    yield f"{self.language.name}: a known fault has gone, so remove its entry: {fault.cause}"
-            faults = ()
-            for case, found in zip(cases, results, strict=False):
-                self.counts.update({it.cause for it in self.known_faults if any(map(it.explains, found))})
-                if new := self._unexplained(found):
-                    yield self._report(case, new)
+            for case, seen in zip(cases, self._observe(cases), strict=True):
+                self.counts.update({"programs": 1, "edits": int(bool(case.edit)), seen.status: 1})
+                if found := violations(case, seen):
+                    yield self._report(case, found)
 
-    def _unexplained(self, found: Sequence[Violation]) -> list[Violation]:
-        return [it for it in found if not any(fault.explains(it) for fault in self.known_faults)]
-
-    def _judge(self, cases: Sequence[Case], *, counted: int = 0) -> list[list[Violation]]:
+    def _observe(self, cases: Sequence[Case]) -> list[Observation]:
         with tempfile.TemporaryDirectory(prefix="orbit-programs-") as folder:
-            observations = HOSTS[self.host](self.binary, self.language, cases, Path(folder))
-        for case, seen in zip(cases[:counted], observations, strict=False):
-            self.counts.update({"programs": 1, "edits": int(bool(case.edit)), seen.status: 1})
-        return [violations(case, seen) for case, seen in zip(cases, observations, strict=True)]
+            return HOSTS[self.host](self.binary, self.language, cases, Path(folder))
 
     def _shrink(self, case: Case, kind: Kind) -> tuple[Case, list[Violation]]:
         results: dict[Case, list[Violation]] = {}
 
         def fail(cases: Sequence[Case]) -> list[bool]:
-            results.update(zip(cases, map(self._unexplained, self._judge(cases)), strict=True))
+            results.update(zip(cases, map(violations, cases, self._observe(cases)), strict=True))
             return [any(it.kind is kind for it in results[case]) for case in cases]
 
         smallest = shrink(case, fail)

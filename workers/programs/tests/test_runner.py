@@ -1,11 +1,9 @@
-"""The runner finds a planted fault, shrinks it, and keeps the known faults honest."""
+"""The runner finds a planted fault and shrinks it."""
 
 import os
 from pathlib import Path
 
-from builders import program, step
-from orbit_programs.generator import Case, Host
-from orbit_programs.known_faults import KnownFault
+from orbit_programs.generator import Host
 from orbit_programs.languages.python import Python
 from orbit_programs.runner import Runner
 
@@ -21,10 +19,8 @@ class WithoutCalls(Python):
 
 
 def test_dropped_step_is_reported_with_a_small_program_and_its_command():
-    gone = KnownFault("a cured fault", lambda violation: False, Case(0, program(step(1))))
-    runner = Runner(os.environ["ORBIT_BIN"], WithoutCalls(SDK), Host.SIMULATED, known_faults=[gone])
-    notice, report = runner.failures(range(1))
-    assert notice == "python: a known fault has gone, so remove its entry: a cured fault"
+    runner = Runner(os.environ["ORBIT_BIN"], WithoutCalls(SDK), Host.SIMULATED)
+    (report,) = runner.failures(range(1))
     assert report.startswith("FAIL python, simulated host, seed 0\n")
     shrunk = report.partition("The shrunk program:")[2]
     assert "(call) has not occurred" in shrunk and "await" not in shrunk
