@@ -313,7 +313,7 @@ async fn unseen_signal_survives_a_failover_and_reaches_the_next_run() {
     code.update([unseen(add("main.a@1", AWAIT))]).await;
     signal(node, "e").await;
     cluster.stop(leader).await;
-    assert!(code.journal().await[0].is_revocable);
+    assert!(code.journal().await[0].is_revocable());
     let next_run = FunctionEntry { payload: Some("{}".into()), ..add("main.n@1", r#"{"kind":"continue_as_new"}"#) };
     assert!(code.update([unseen(next_run)]).await.ended);
 

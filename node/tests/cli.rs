@@ -103,7 +103,7 @@ fn check_lists_children_first_and_warns_across_documents() {
     let parent = "{name: parent, version: 1.0.0, workflows: {child: {version: 1.0.0}}, \
                   steps: [{id: c, workflow: {name: child}}]}";
     let child = "{name: child, version: 1.0.0, tasks: {a.do: {version: 1.0.0}, a.undo: {version: 1.0.0}}, \
-                 steps: [{id: a, task: a.do, compensate: {task: a.undo}}]}";
+                 stable_keys: true, steps: [{id: a, task: a.do, compensate: {task: a.undo}}]}";
     let workspace = Workspace::with(&[("p.yaml", parent), ("c.yml", child)]);
     let (out, err, code) = workspace.orbit(&["check", "p.yaml", "c.yml"]);
     assert_eq!((err.as_str(), code), ("", 0));

@@ -258,7 +258,7 @@ fn encode_step(state: &RunState, key: &str, result: Option<&Unit>) -> pb::Functi
         error_code: error.map(|error| error.code.clone()),
         error_message: error.map(|error| error.message.clone()).unwrap_or_default(),
         unknown: state.has_unknown_outcome(key, unit),
-        is_revocable: state.tables.is_revocable(state, key, unit),
+        is_revocable: state.tables.is_revocable(state, key, unit).then_some(true),
         ..open
     }
 }

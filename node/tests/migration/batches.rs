@@ -74,7 +74,9 @@ fn batch_counts_each_execution_once_across_a_restart() {
     post(&node, &format!("executions/{}/migrate", stored.as_str().unwrap()), json!({"version": "2.0.0"}));
     node.deploy(&billing("3.0.0", "0"));
     let batch = finish_after_restart(&mut node, &started);
-    assert_eq!(fields(&batch, "done failed"), json!([120, 0]));
+    // The old leader skips that execution if it reaches it before the restart.
+    let counts = fields(&batch, "done skipped failed");
+    assert!([json!([120, 0, 0]), json!([119, 1, 0])].contains(&counts), "{batch}");
     assert_eq!(get(&node, "executions:count?version=2.0.0")["count"], 120);
     assert_consistent(&node);
 }

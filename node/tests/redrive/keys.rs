@@ -82,7 +82,8 @@ fn assert_not_repeated(body: &str, run: impl Fn(&Shop, &str)) {
 
 #[test]
 fn occurrence_that_paid_in_a_later_attempt_is_not_repeated() {
-    let steps = "[{id: charge, task: t, compensate: {task: t}}, {id: ship, task: t, after: [charge], retry: {max_attempts: 1}}]";
+    let steps = "[{id: charge, task: t, compensate: {task: t}}, \
+                 {id: ship, task: t, after: [charge], retry: {max_attempts: 1}}]";
     let block = format!("steps: [{{id: b, retry: {{max_attempts: 2, initial_delay: 1ms}}, steps: {steps}}}]");
     assert_not_repeated(&block, |shop, id| {
         shop.succeed("b~1.charge");

@@ -240,6 +240,7 @@ fn correction_of_a_repeated_start_warns_of_its_new_key() {
 }
 
 #[test]
+#[allow(clippy::disallowed_methods, reason = "the timeouts must pass while the cluster is paused")]
 fn children_ship_nothing_once_their_parents_have_timed_out_in_the_outage() {
     let parent = format!("timeout: 5s\nsteps: [{{id: ship, {}}}]", calls("shipment"));
     let (old, target) =

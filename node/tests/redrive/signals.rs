@@ -62,6 +62,7 @@ fn wait_follows_the_execution_that_a_limit_prefers() {
 
         shop.run("delete c");
         // An id that is reused within the permitted clock skew cannot be told from the successor.
+        #[allow(clippy::disallowed_methods, reason = "the time itself is tested")]
         std::thread::sleep(std::time::Duration::from_millis(1_001));
         shop.start("sync", "c");
         assert_eq!(shop.get("executions/a/wait?follow=true&timeout_ms=0")["execution_id"], "b");

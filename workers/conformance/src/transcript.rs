@@ -137,7 +137,7 @@ pub(crate) fn describe_response(response: &UpdateFunctionResponse) -> String {
         let result = step.error_code.clone().unwrap_or_else(|| excerpt(step.payload()));
         parts.push(match step.seq {
             0 => format!("{} is open", step.step),
-            seq if step.is_revocable => format!("{} at seq {seq}: {result} (revocable)", step.step),
+            seq if step.is_revocable() => format!("{} at seq {seq}: {result} (revocable)", step.step),
             seq => format!("{} at seq {seq}: {result}", step.step),
         });
     }

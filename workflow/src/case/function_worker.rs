@@ -152,6 +152,7 @@ impl Entry {
 fn encode_step(run: &Run, key: &str, spec: Option<&str>, result: Option<&Unit>) -> Json {
     let error = result.filter(|unit| unit.status == Status::Failed).and_then(|unit| unit.error.as_ref());
     let payload = error.map_or(result.and_then(|unit| unit.output.as_ref()), |error| error.details.as_ref());
+    let is_revocable = result.is_some_and(|unit| run.state().tables.is_revocable(run.state(), key, unit));
     let mut step = json!({
         "step": key,
         "spec": spec,
@@ -161,7 +162,7 @@ fn encode_step(run: &Run, key: &str, spec: Option<&str>, result: Option<&Unit>) 
         "error_code": error.map(|error| &error.code),
         "error_message": error.map(|error| &error.message),
         "unknown": result.map(|unit| run.state().has_unknown_outcome(key, unit)),
-        "is_revocable": result.is_some_and(|unit| run.state().tables.is_revocable(run.state(), key, unit)).then_some(true),
+        "is_revocable": is_revocable.then_some(true),
     });
     if let Some(fields) = step.as_object_mut() {
         fields.retain(|_, value| !value.is_null());

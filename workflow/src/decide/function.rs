@@ -104,7 +104,8 @@ impl Facts<'_> {
             }
             _ => Vec::new(),
         };
-        let mut unused = Vec::from_iter(stopped.iter().flat_map(|step| self.tables.unused_signals(self.state, step)));
+        let mut unused =
+            Vec::from_iter(stopped.iter().flat_map(|step| self.tables.unused_signals_of_stopped(self.state, step)));
         unused.sort_unstable_by_key(|signal| signal.signal_seq);
         unused.into()
     }

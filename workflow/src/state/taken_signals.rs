@@ -1,5 +1,7 @@
 //! The signals that a function's waits have taken, and that go back to the buffer if they have no effect (L17).
 
+use std::collections::HashMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::event::Seq;
@@ -7,6 +9,7 @@ use crate::event::working::{Event, SignalConsumed, SignalReturned};
 use crate::function::is_added;
 use crate::key::{self, Key};
 use crate::state::envelope::HasPayloads;
+use crate::state::function::awaited_signal;
 use crate::state::run_state::{NewerTables, RunState};
 use crate::state::{Execution, Signal, Status, Unit};
 
@@ -72,6 +75,23 @@ impl NewerTables {
     fn last_action(&self, state: &Execution, top: &str) -> Option<Seq> {
         let acts = |key: &str| is_added(key) && self.compiled_step(key).is_some_and(|it| !it.spec.is_passive());
         state.units.under(top).filter(|(key, _)| acts(key)).map(|(_, unit)| unit.since).max()
+    }
+
+    /// Like [`Self::unused_signals`], without those that a further wait for the same signal has followed. The code of
+    /// such a loop may have kept them in an outer variable, so they become open items instead of arriving twice.
+    pub(crate) fn unused_signals_of_stopped(&self, state: &Execution, top: &str) -> Vec<SignalReturned> {
+        let mut unused = self.unused_signals(state, top);
+        let mut newest_waits = HashMap::new();
+        for (_, unit) in (!unused.is_empty()).then(|| state.units.under(top)).into_iter().flatten() {
+            let Some(signal) = awaited_signal(unit) else { continue };
+            newest_waits.entry(signal).and_modify(|seq: &mut Seq| *seq = unit.since.max(*seq)).or_insert(unit.since);
+        }
+        let is_followed = |unit: &Unit| {
+            let newest = awaited_signal(unit).and_then(|signal| newest_waits.get(signal));
+            unit.done.zip(newest).is_some_and(|(done, newest)| done < *newest)
+        };
+        unused.retain(|signal| !state.unit(&signal.step).is_some_and(is_followed));
+        unused
     }
 
     /// The returns of the unkeyed signals at or below `top` that no action there has followed.

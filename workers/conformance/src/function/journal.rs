@@ -48,14 +48,14 @@ impl Journal {
 
     /// Gives a wait its signal.
     pub fn signal(&mut self, key: &str, payload: Bytes) {
-        self.resolve(key, FunctionStep { payload: Some(payload), is_revocable: true, ..FunctionStep::default() });
+        self.resolve(key, FunctionStep { payload: Some(payload), is_revocable: Some(true), ..FunctionStep::default() });
     }
 
     /// Fails an open step, or replaces a revocable result that the code has not seen.
     pub fn cancel(&mut self, entry: &FunctionEntry) {
         let seq = self.cursor() + SEQ_INCREMENT;
         let is_unseen = |result: &FunctionStep| entry.seen.is_some_and(|seen| seen < result.seq);
-        self.results.retain(|result| !(result.step == entry.step && result.is_revocable && is_unseen(result)));
+        self.results.retain(|result| !(result.step == entry.step && result.is_revocable() && is_unseen(result)));
         if self.result(&entry.step).is_none() {
             let error_code = Some(STEP_CANCELLED.to_owned());
             self.results.push(FunctionStep { step: entry.step.clone(), seq, error_code, ..FunctionStep::default() });
@@ -78,7 +78,7 @@ impl Journal {
             return Ok(());
         }
         let (spec, output) = (added.spec.clone(), entry.payload.clone().unwrap_or_default());
-        let is_revocable = self.has_only_signals(&entry.step);
+        let is_revocable = Some(self.has_only_signals(&entry.step));
         self.resolve(&entry.step, FunctionStep { payload: Some(output.clone()), is_revocable, ..Default::default() });
         self.decide_race(&entry.step, &output);
         if block != entry.step {
@@ -94,7 +94,7 @@ impl Journal {
     /// True if the scope has steps, and each has taken a signal and has only waited.
     fn has_only_signals(&self, scope: &str) -> bool {
         let mut inner = self.steps.keys().filter(|key| is_inside(key, scope)).peekable();
-        inner.peek().is_some() && inner.all(|key| self.result(key).is_some_and(|result| result.is_revocable))
+        inner.peek().is_some() && inner.all(|key| self.result(key).is_some_and(|result| result.is_revocable()))
     }
 
     /// Ends the race of this branch, if it has one.

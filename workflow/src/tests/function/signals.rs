@@ -41,6 +41,13 @@ fn loser_of_a_race_returns_the_signals_after_its_last_action() {
 }
 
 #[test]
+fn stopped_loop_keeps_the_signals_that_it_has_collected() {
+    let mut run = activated();
+    run.add("main.a@1", SCOPE).wait("main.a@1.w@1").signal("go", "1").wait("main.a@1.w@2").signal("go", "2");
+    assert_eq!(run.update_after(0, FunctionEntry::Cancel("main.a@1".into())).buffer(), ["2"]);
+}
+
+#[test]
 fn cancel_takes_back_only_a_result_that_the_code_has_not_seen() {
     let mut run = activated();
     run.wait("main.w@1").wait("main.w@2").signal("go", "1");

@@ -1965,7 +1965,7 @@ type FunctionStep struct {
 	ErrorCode     *string                `protobuf:"bytes,6,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
 	ErrorMessage  string                 `protobuf:"bytes,7,opt,name=error_message,json=errorMessage,proto3" json:"error_message,omitempty"`
 	Unknown       bool                   `protobuf:"varint,8,opt,name=unknown,proto3" json:"unknown,omitempty"`
-	IsRevocable   bool                   `protobuf:"varint,9,opt,name=is_revocable,json=isRevocable,proto3" json:"is_revocable,omitempty"`
+	IsRevocable   *bool                  `protobuf:"varint,9,opt,name=is_revocable,json=isRevocable,proto3,oneof" json:"is_revocable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2057,8 +2057,8 @@ func (x *FunctionStep) GetUnknown() bool {
 }
 
 func (x *FunctionStep) GetIsRevocable() bool {
-	if x != nil {
-		return x.IsRevocable
+	if x != nil && x.IsRevocable != nil {
+		return *x.IsRevocable
 	}
 	return false
 }
@@ -2274,7 +2274,7 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"is_sampled\x18\v \x01(\bR\tisSampledB\x10\n" +
 	"\x0e_journal_afterB\r\n" +
 	"\v_error_codeB\x10\n" +
-	"\x0e_error_message\"\xbc\x02\n" +
+	"\x0e_error_message\"\xd2\x02\n" +
 	"\fFunctionStep\x12\x12\n" +
 	"\x04step\x18\x01 \x01(\tR\x04step\x12\x17\n" +
 	"\x04spec\x18\x02 \x01(\fH\x00R\x04spec\x88\x01\x01\x12\x10\n" +
@@ -2284,12 +2284,13 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\n" +
 	"error_code\x18\x06 \x01(\tH\x02R\terrorCode\x88\x01\x01\x12#\n" +
 	"\rerror_message\x18\a \x01(\tR\ferrorMessage\x12\x18\n" +
-	"\aunknown\x18\b \x01(\bR\aunknown\x12!\n" +
-	"\fis_revocable\x18\t \x01(\bR\visRevocableB\a\n" +
+	"\aunknown\x18\b \x01(\bR\aunknown\x12&\n" +
+	"\fis_revocable\x18\t \x01(\bH\x03R\visRevocable\x88\x01\x01B\a\n" +
 	"\x05_specB\n" +
 	"\n" +
 	"\b_payloadB\r\n" +
-	"\v_error_code2\xb4\a\n" +
+	"\v_error_codeB\x0f\n" +
+	"\r_is_revocable2\xb4\a\n" +
 	"\rWorkerService\x12O\n" +
 	"\bRegister\x12 .orbit.worker.v1.RegisterRequest\x1a!.orbit.worker.v1.RegisterResponse\x12R\n" +
 	"\tHeartbeat\x12!.orbit.worker.v1.HeartbeatRequest\x1a\".orbit.worker.v1.HeartbeatResponse\x12C\n" +
