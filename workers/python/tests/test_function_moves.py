@@ -152,6 +152,15 @@ async def test_step_that_leaves_an_early_iteration_of_an_open_loop_is_not_repeat
     assert "main.block@1#1.charge@1" in await suspension(app, release(open_loop, before=charge(2, late="run")))
 
 
+async def test_pending_step_that_moves_before_a_changed_one_suspends(app):
+    async def moved(ctx):
+        await charge(7, "fee")(ctx)
+        await charge(2)(ctx)
+
+    await start(app, scope)
+    assert "main.block@1.fee@1" in await suspension(app, release(scope, moved))
+
+
 async def extended(ctx):
     ctx.log.warning("a trial is silent")
     await charge(7, "fee", late="skip")(ctx)

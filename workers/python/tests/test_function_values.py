@@ -196,10 +196,13 @@ async def test_stable_keys_refuse_a_repeat_of_a_charge_that_stands(app):
 async def test_stable_keys_charge_again_after_a_refund(app):
     stock = [True, False]
 
+    def reserve(_):
+        if not stock.pop():
+            raise Failure("SOLD_OUT", retryable=False)
+
     async def code(_, ctx):
         await ctx.call("pay", CHARGE, 5, compensate=REFUND)
-        if not await ctx.step("reserve", lambda _: stock.pop(), None):
-            raise Failure("SOLD_OUT")
+        await ctx.step("reserve", reserve, None)
 
     async with app.serve(code, stable_keys=True):
         first = await app.client.start(app.name, id=app.name)

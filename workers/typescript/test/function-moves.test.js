@@ -122,6 +122,12 @@ for (const kind of ["scope", "loop"]) {
   });
 }
 
+test("a pending step that moves before a changed one suspends the run", async (t) => {
+  const inside = (pay) => pay("fee", 7).then(() => pay("charge", 2));
+  const { calls, status, error } = await change(t, "scope", { inside });
+  assert.deepEqual([calls, status, error?.code], [[1], "incompatible", "FUNCTION_DIVERGED"]);
+});
+
 test("a block that throws before its effect is a divergence", async (t) => {
   const inside = async (pay) => pay("charge", (await pay("fee", 7)).cents);
   const { calls, status, error } = await change(t, "scope", { inside, after: (pay) => pay("bill", 1) });

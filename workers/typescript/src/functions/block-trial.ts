@@ -83,8 +83,6 @@ export class BlockTrial {
       this.#missing.delete(key);
       if (call !== callOf(name, effect.spec)) {
         this.#changed.push({ ...effect, change: "input or target", newName: step.name });
-        // The protocol accepts new steps before such a change, which `check` reports.
-        this.#passed.delete(parentOf(key));
       }
     }
     if (!this.reentry.records.has(key)) {

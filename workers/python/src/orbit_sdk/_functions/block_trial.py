@@ -108,8 +108,6 @@ class BlockTrial(Replay):
         if has_changed(request, effect.spec):
             effect.change, effect.new_name = "input or target", request.name
             self._changed.append(effect)
-            # The earlier new steps may only compute the new input. The change remains as a doubt.
-            self._added.pop(request.scope.key, None)
 
     def _has_succeeded(self, scope: Scope) -> bool:
         result = self.journal.results.get(scope.key)
