@@ -76,7 +76,7 @@ fn batch_counts_each_execution_once_across_a_restart() {
     let batch = finish_after_restart(&mut node, &started);
     // The old leader skips that execution if it reaches it before the restart.
     let counts = fields(&batch, "done skipped failed");
-    assert!([json!([120, 0, 0]), json!([119, 1, 0])].contains(&counts), "{batch}");
+    assert!([json!([120, null, 0]), json!([119, 1, 0])].contains(&counts), "{batch}");
     assert_eq!(get(&node, "executions:count?version=2.0.0")["count"], 120);
     assert_consistent(&node);
 }

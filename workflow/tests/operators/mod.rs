@@ -17,6 +17,7 @@ use serde_json::{Value as Json, json};
 use workflow::document::Format;
 use workflow::internal::working::LoadedDefinition;
 use workflow::internal::{CompiledDocument, ExploreOptions, Observation, Observer, compile_documents, explore};
+use workflow::state::RunStatus;
 use workflow::value::Value;
 
 use self::bank::{Bank, text};
@@ -53,6 +54,13 @@ fn hash(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
+/// Without `stable_keys`, a repeated occurrence that fails compensates the work that it shares with the deleted one.
+fn has_failed_backfill(seen: &Observation<'_>) -> bool {
+    let of_order = seen.runs.iter().filter(|it| it.run.execution_id() == "x").map(|it| &it.run.state().head);
+    let mut repeated = of_order.skip(1).skip_while(|head| head.run > 1);
+    repeated.any(|head| head.schedule_id.is_some() && matches!(head.status, RunStatus::Failed | RunStatus::TimedOut))
+}
+
 impl Observer for Search {
     fn observe(&self, seen: &Observation<'_>, twin: Option<&Observation<'_>>) {
         let judge = Judge { seen, bank: Bank::after(seen), twin, fresh: &self.fresh };
@@ -64,7 +72,9 @@ impl Observer for Search {
         }
         results.reached.extend(seen.actions.iter().find_map(|action| action.input.as_ref()).map(|_| "correction"));
         results.reached.extend(seen.runs.first().filter(|run| run.last_rerun > 0).map(|_| "rerun"));
-        for (property, message) in judge.verdicts().into_iter().filter_map(|(name, it)| Some((name, it.err()?))) {
+        let is_promised = |name: &str| ["Once", "Distinct"].contains(&name) || !has_failed_backfill(seen);
+        let violations = judge.verdicts().into_iter().filter_map(|(name, it)| Some((name, it.err()?)));
+        for (property, message) in violations.filter(|(name, _)| is_promised(name)) {
             let example = format!("{message} (ORBIT_SEARCH_SEED={})\n{}{}", self.seed, seen.case(), self.documents);
             let (count, shortest) = results.violations.entry(property).or_insert((0, example.clone()));
             *count += 1;
@@ -76,7 +86,7 @@ impl Observer for Search {
 
     /// Draws a kind of deviation first, so that the rare kinds are tried as often as the common ones.
     fn select(&self, path: &[String], next: &[String]) -> Vec<usize> {
-        // Like a rerun, a backfill that fails undoes the work that it shares with the deleted occurrence.
+        // See `has_failed_backfill`.
         if self.is_scheduled && path.last().is_some_and(|last| last.contains("is deleted")) {
             return Vec::new();
         }
