@@ -544,7 +544,7 @@ export interface components {
             error_code?: string;
             error_message: string;
             finished_at_ms: number;
-            is_revocable: boolean;
+            is_revocable?: boolean;
             payload?: components["schemas"]["Json"];
             seq: number;
             spec?: components["schemas"]["Json"];
