@@ -117,6 +117,23 @@ async def test_loop_over_a_race_gets_all_signals(app, race):
     assert_all_arrive_in_order(await app.resume(code, A, B), 20)
 
 
+async def test_branch_that_collects_outside_gets_no_signal_twice(app):
+    async def code(_, ctx):
+        collected = []
+
+        async def collect():
+            while True:
+                collected.append(await ctx.wait_for_signal("next", A))
+
+        await ctx.race("batch", ctx.scope("collect", collect), ctx.wait_for_signal("close", B))
+        return [*collected, await ctx.wait_for_signal("later", A)]
+
+    await app.run_until("main.batch@1.collect@1.next@1", code, A, B)
+    for name, number in [("a", 1), ("b", 0), ("a", 2)]:
+        await app.execution.signal(name, number)
+    assert await app.resume(code, A, B) == [1, 2]
+
+
 WAITS = {
     "wait": lambda ctx: ctx.wait_for_signal("wait", B),
     "scope": lambda ctx: ctx.scope("inner", lambda: ctx.wait_for_signal("wait", B)),

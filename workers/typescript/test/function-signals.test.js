@@ -163,6 +163,30 @@ for (const [name, code] of Object.entries(afterRestart)) {
   );
 }
 
+test("a branch that collects outside gets no signal twice", { timeout: 20_000 }, async (t) => {
+  const define = (worker) =>
+    worker.function("collects", { version, uses }, async (_, ctx) => {
+      const collected = [];
+      await ctx.race("batch", {
+        async collect() {
+          for (;;) collected.push(await ctx.waitForSignal("next", left));
+        },
+        close: () => ctx.waitForSignal("close", go),
+      });
+      return await ctx.waitForSignal("later", left);
+    });
+  const [first, second] = [node.worker(), node.worker()];
+  const execution = await node.start(t, first, define(first));
+  await eventOf(execution, "StepAdded", "main.batch@1.collect@1.next@1");
+  await execution.stopWorker();
+  await execution.signal("left", 1);
+  await execution.signal("go");
+  await execution.signal("left", 2);
+  define(second);
+  serve(t, second);
+  assert.equal(await execution.result(), 2);
+});
+
 test("the history shows the key of a step, and a late step as skipped", async (t) => {
   const bank = new Bank();
   const define = (worker, check) =>

@@ -36,7 +36,7 @@ export class Outbox {
   /** With `before`, the entry precedes those of that step. */
   push(step: Step, entry: Entry, before?: Step): void {
     if (step.isPast) return;
-    entry.seen ??= this.replay.signals.seen;
+    if (entry.action !== "add" || !step.keepsSignal) entry.seen ??= this.replay.signals.seen;
     const index = before ? this.#withheld.findIndex((item) => item.step === before) : -1;
     this.#withheld.splice(index < 0 ? this.#withheld.length : index, 0, { entry, step });
   }

@@ -33,7 +33,7 @@ import { writesOuterVariable } from "./source-text.js";
 import { hash, keyText, matchesWithoutNulls, type Spec, withinLimit } from "./spec.js";
 import { Step } from "./step.js";
 import { maxRounds, Trials } from "./trials.js";
-import { UnusedSignals } from "./unused-signals.js";
+import { isInCollectingBranch, UnusedSignals } from "./unused-signals.js";
 
 const USE_A_STEP = "something that is not a step, such as a timer, a file or a socket; move that into ctx.step";
 /** The node keeps 256 bytes. */
@@ -245,6 +245,7 @@ export class Replay {
       // The limit may have been higher when a step was recorded.
       if (payload) withinLimit("input", payload, this.invocation.maxPayloadBytes);
       step.isNew = true;
+      step.keepsSignal = spec.kind === "await" && isInCollectingBranch(parent);
       step.maySkip = options.late === "skip";
       step.isCleanup = !step.isPast && (this.lookahead?.isUsable ?? !!this.options.isTrial) && isInFinally(this, name);
       if (spec.kind === "await" && !options.was) step.retiredConsumer = this.journal.retiredConsumerOf(spec);
@@ -293,7 +294,8 @@ export class Replay {
   enter(step: Step, body: () => unknown, source: unknown = body): void {
     if (this.failure) return;
     this.open.enter(step);
-    this.#hasOuterWrites ||= !!step.parent && writesOuterVariable(source);
+    step.writesOuterVariable = !!step.parent && writesOuterVariable(source);
+    this.#hasOuterWrites ||= step.writesOuterVariable;
     const onUncaught = (error: unknown): void => {
       if (declaredFailure(error)) return this.looseEnds.onRejection(step, error as object);
       if (!step.isPast) this.warn(`the code left an error uncaught: ${describe(error)}`);

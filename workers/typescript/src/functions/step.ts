@@ -39,6 +39,8 @@ export class Step {
   isReplaced = false;
   /** It is a recorded wait whose signal the node cannot take back. */
   keepsSignal = false;
+  /** True for a block whose code changes an outer variable. */
+  writesOuterVariable = false;
   isLongSleep = false;
   /** It is an inline step with a timeout that begins at its dispatch. */
   isTimed = false;

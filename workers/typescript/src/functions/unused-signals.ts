@@ -8,6 +8,19 @@ import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import type { Step } from "./step.js";
 
+/**
+ * True in a branch of a race that changes an outer variable. The node may stop it just after the code has stored a
+ * signal there, so a returned signal would arrive twice.
+ */
+export function isInCollectingBranch(parent: Step): boolean {
+  let writes = false;
+  for (let block: Step | undefined = parent; block; block = block.parent) {
+    if (writes && block.spec.kind === "race") return true;
+    writes ||= block.writesOuterVariable;
+  }
+  return false;
+}
+
 export class UnusedSignals {
   /** The `seq` of the last delivered result. */
   seen = 0;

@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import dis
 import functools
 import inspect
 from collections import deque
@@ -10,7 +11,7 @@ from contextlib import suppress
 from enum import Enum
 from itertools import islice
 from logging import Logger, LoggerAdapter
-from types import CellType, FunctionType, MethodType, ModuleType
+from types import CellType, CodeType, FunctionType, MethodType, ModuleType
 from typing import Any
 from uuid import UUID
 
@@ -24,6 +25,7 @@ MAX_DIGEST_MEMBERS = 16
 SCALARS = frozenset({type(None), bool, int, float, str, bytes})
 OPAQUE = (type, ModuleType, Enum, Logger, LoggerAdapter, asyncio.AbstractEventLoop)
 UNSET = object()
+MUTATORS = frozenset({"add", "append", "appendleft", "extend", "insert", "put_nowait", "setdefault", "update"})
 
 
 class Snapshot:
@@ -40,6 +42,29 @@ class Snapshot:
 
     def has_changed(self) -> bool:
         return any(not _are_same(before, _members(value)) for value, before in self._members)
+
+
+def may_write_outside(body: object) -> bool:
+    """A guess from the bytecode: true if the body has a way to outer state, and assigns to or changes something."""
+    has_arguments = False
+    while isinstance(body, (functools.partial, MethodType)):
+        has_arguments, body = True, body.func if isinstance(body, functools.partial) else body.__func__
+    if not isinstance(body, FunctionType):
+        return False
+    values = list(map(_content, _cells(body)))
+    has_state = has_arguments or any(type(it) not in SCALARS and _members(it) for it in values)
+    helpers = [it for it in values if isinstance(it, FunctionType)]
+    return any(_writes(it.__code__, has_state) for it in (body, *helpers))
+
+
+@functools.lru_cache(maxsize=1000)
+def _writes(code: CodeType, has_state: bool) -> bool:
+    for instruction in dis.get_instructions(code):
+        if instruction.opname == "STORE_DEREF" and instruction.argval in code.co_freevars:
+            return True
+        if has_state and instruction.opname in ("STORE_ATTR", "STORE_SUBSCR"):
+            return True
+    return has_state and not MUTATORS.isdisjoint(code.co_names)
 
 
 def _are_same(before: list[Any], after: list[Any]) -> bool:

@@ -7,7 +7,7 @@ import logging
 import sys
 import zlib
 from collections import deque
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Iterator
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from .captured import Snapshot
@@ -48,11 +48,20 @@ class Scope:
         self.only_waits = True
         # For a scope or iteration, the outer state when its body began.
         self.snapshot: Snapshot | None = None
+        # True for a block in a race whose body seems to change an outer variable.
+        self.may_collect = False
         self.tasks: dict[Task, None] = {}
         self.open_steps: dict[str, None] = {}
         # The source line of each step that was created but not yet awaited.
         self.unawaited: dict[str, str] = {}
         self.counts: dict[str, int] = {}
+
+    def chain(self) -> Iterator["Scope"]:
+        """This scope, and those around it."""
+        scope: Scope | None = self
+        while scope:
+            yield scope
+            scope = scope.parent
 
     def count(self, name: str) -> int:
         self.counts[name] = self.counts.get(name, 0) + 1

@@ -14,7 +14,7 @@ from .._context import current_context
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from . import background, journal, waiting
-from .captured import Snapshot
+from .captured import Snapshot, may_write_outside
 from .definition import Function
 from .finished_blocks import KnownBlocks, RecordedEffect, UnverifiedEffects, has_changed
 from .gate import Gate, Pending
@@ -358,6 +358,7 @@ class Replay:
 
     def watch(self, scope: Scope, body: object) -> None:
         """The body of a scope or iteration begins."""
+        scope.may_collect = any(it.kind == "race" for it in scope.chain()) and may_write_outside(body)
         if not self.has_outer_writes:
             self._scope_paths[name_path(scope.key)] += 1
             scope.snapshot = Snapshot(body, self.function.code)
@@ -407,6 +408,8 @@ class Replay:
         if not self.is_void(scope):
             # Earlier code has received the results of the retired steps.
             entry.seen = max(self.results.seen, self.journal.last_retired_result)
+            if request and request.kind == "await" and entry.action == "add" and _is_collected(request):
+                entry.ClearField("seen")
             follows = tuple(self.gate.just_cancelled) if request else ()
             self._held.append(Pending(entry, (request or scope).late_root, request, follows))
 
@@ -440,3 +443,8 @@ class Replay:
             self._scope_paths -= Counter([name_path(scope.key)])
             self.has_outer_writes = self.has_outer_writes or scope.snapshot.has_changed()
             scope.snapshot = None
+
+
+def _is_collected(wait: Request) -> bool:
+    """A race may stop a branch just after it has stored a signal outside. That signal must not arrive again."""
+    return any(scope.may_collect for scope in wait.scope.chain())
