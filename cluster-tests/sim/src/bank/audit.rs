@@ -58,10 +58,13 @@ impl Evidence {
         self.is_forgotten(call) && !is_occurrence && self.restored.as_ref().is_some_and(is_lost)
     }
 
-    /// True if the call's execution lists its unit in `uncertain_effects`.
+    /// True if the call's execution lists its unit in `uncertain_effects`, or did until an operator settled it.
     fn is_listed_as_uncertain(&self, call: &Call) -> bool {
         let Some(execution) = self.execution(&call.execution_id, &call.order) else { return false };
+        let ledgers = execution.ledgers.iter().filter(|ledger| ledger["run"] == call.dispatch.0);
+        let mut closed = ledgers.flat_map(|ledger| items(&ledger["closed_items"]));
         execution.uncertain_effects.contains(&(call.dispatch.0, call.unit.clone()))
+            || closed.any(|item| item["kind"] == "doubt" && item["state"] == "settled" && item["unit"] == *call.unit)
     }
 
     fn has_succeeded(&self, call: &Call) -> bool {
