@@ -59,9 +59,6 @@ impl CommandContext<'_> {
 
     /// Records the success of a task, child or signal.
     pub(super) fn succeed(&mut self, step: Key, attempt: u32, output: Payload) {
-        if let Some(closing) = self.run.facts(self.now_ms).closing_before_success(&step) {
-            self.emit(closing);
-        }
         self.emit(StepSucceeded { step, attempt, output: Some(output), reply_to: None });
     }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::close::CloseProgress;
 use super::position::{Node, WalkPosition};
+use super::race::is_outcome;
 use super::root::next_event_before_start;
 use super::undo::UndoProgress;
 use super::waiting::SignalMatcher;
@@ -71,8 +72,11 @@ impl WorkQueue {
     }
 
     pub(crate) fn next_with(&mut self, facts: Facts<'_>, next_definition: Option<&NextDefinition>) -> Option<Event> {
-        let head = &facts.state.head;
-        if head.paused && !head.force || facts.state.is_over() {
+        let is_paused = facts.state.head.paused && !facts.state.head.force;
+        if is_paused && facts.rules >= 3 && !facts.state.is_over() && !waits_to_start(facts.state) {
+            return self.next_in_pause(facts);
+        }
+        if is_paused || facts.state.is_over() {
             self.nodes.clear();
             return None;
         }
@@ -93,6 +97,19 @@ impl WorkQueue {
                     }
                 }
             }
+        }
+        None
+    }
+
+    /// The next outcome in a race. Any other event waits for the resume, which queues its node again.
+    fn next_in_pause(&mut self, facts: Facts<'_>) -> Option<Event> {
+        while let Some((_, node)) = self.nodes.first_key_value() {
+            let node = node.clone();
+            let event = facts.is_in_race(&node).then(|| self.decide_at(facts, &node)).flatten();
+            if let Some(outcome) = event.filter(is_outcome) {
+                return Some(outcome);
+            }
+            self.nodes.pop_first();
         }
         None
     }

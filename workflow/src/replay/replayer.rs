@@ -95,7 +95,6 @@ pub(crate) fn replay(
                 follows(decided.map(|decided| as_emitted(decided, created.rules, &state, recorded)), recorded)
             };
             let decided = again.next(&state, recorded.timestamp_ms);
-            let decided = decided.or_else(|| again.closing_in_pause(&state, recorded, history.get(expected as usize)?));
             let earlier = |error| {
                 let mut decisions = again.uncorrected(&state, recorded.timestamp_ms);
                 decisions.find_map(|decided| follows(decided, recorded).ok()).ok_or(error)
@@ -157,15 +156,6 @@ impl<'a> Replayer<'a> {
             && facts.role(unit) == decide::Role::Await
             && facts.unit(unit).is_some_and(|row| row.status == Status::Open)
             && state.signals.get(&consumed.signal_seq).is_some_and(|signal| wait.signals.contains(&signal.signal))
-    }
-
-    /// The recorded event, if it is the closing that the command of the `next` one writes first.
-    fn closing_in_pause(&self, state: &RunState, recorded: &Recorded, next: &Recorded) -> Option<Event> {
-        let (Event::StepClosing(_), Event::StepSucceeded(success)) = (&recorded.event, &next.event) else {
-            return None;
-        };
-        let closing = self.facts(state, recorded.timestamp_ms).closing_before_success(&success.step);
-        closing.filter(|closing| same(closing, &recorded.event))
     }
 
     fn full_walk(&self, state: &RunState, now_ms: u64) -> Option<Event> {

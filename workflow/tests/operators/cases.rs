@@ -199,3 +199,21 @@ fn recovery_without_consent_repeats_no_end_handler_and_drops_no_buffered_signal(
         ),
     );
 }
+
+#[test]
+fn paused_race_takes_failures_and_successes_in_their_order() {
+    let nested = |task| format!("steps: [{{id: in_{task}, task: {task}}}]");
+    for (pay, mail) in [("task: pay".to_owned(), "task: mail".to_owned()), (nested("pay"), nested("mail"))] {
+        let body = format!(
+            "steps: [{{id: race, done_when: \"'succeeded' in [steps.a.status, steps.b.status]\", \
+             steps: [{{id: a, {pay}}}, {{id: b, {mail}}}]}}]"
+        );
+        for (failing, other) in [("pay", "mail"), ("mail", "pay")] {
+            for (fails_after, status) in [("2s", "failed"), ("4s", "completed")] {
+                let failure = format!("{{after: {fails_after}, error: {{code: DOWN, retryable: false}}}}");
+                let mocks = format!("mocks: {{{failing}: {failure}, {other}: {{after: 3s}}}}");
+                assert_passes(&body, &format!("{mocks}, pause: 1s, resume: 1m, expect: {{status: {status}}}"));
+            }
+        }
+    }
+}
