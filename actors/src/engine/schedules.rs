@@ -12,7 +12,8 @@ use bytes::Bytes;
 use orbit_wire::api as pb;
 use orbit_wire::engine::ScheduleSettings;
 use workflow::command;
-use workflow::internal::working::{Run, StartRun};
+use workflow::definition::{Kind, Step};
+use workflow::internal::working::{LoadedDefinition, Run, StartRun};
 
 use super::EngineCore;
 use super::update::update_with_retry;
@@ -166,7 +167,14 @@ impl EngineCore {
         if live == LiveOccurrences::Keep {
             self.schedule_shard(id)?.require_format(format::KEPT_OCCURRENCES)?;
         }
-        self.fire(id, scope, |schedule, now_ms| schedule.backfill_with(period.clone(), live, now_ms)).await
+        let settings = self.read_schedule(id, scope).await?.1.schedule.settings;
+        let definition = self.definition_to_start(&settings.workflow, settings.version.as_deref(), None).await?;
+        let mut response =
+            self.fire(id, scope, |schedule, now_ms| schedule.backfill_with(period.clone(), live, now_ms)).await?;
+        if response.occurrences > 0 && may_undo_or_repeat_shared_work(&definition) {
+            response.warnings.push(SHARED_WORK_WARNING.to_owned());
+        }
+        Ok(response)
     }
 
     /// Commits a change that starts executions on request, provided that their input is still valid.
@@ -230,6 +238,17 @@ impl EngineCore {
         check_scope(id, &stored.schedule.settings, scope)?;
         Ok((shard, stored, now_ms))
     }
+}
+
+const SHARED_WORK_WARNING: &str = "an occurrence that has run and was deleted runs again; a failure in it compensates \
+    the earlier work too, and a retried block repeats it; set `stable_keys` in the workflow to refuse such occurrences";
+
+fn may_undo_or_repeat_shared_work(definition: &LoadedDefinition) -> bool {
+    let has_rollback = |step: &Step| {
+        let has_attempts = step.retry.is_some() && !matches!(step.kind, Kind::Task(_));
+        has_attempts || step.compensate.as_ref().is_some_and(|undo| !undo.always)
+    };
+    !definition.extras.has_stable_keys && definition.steps.iter().any(has_rollback)
 }
 
 fn check_scope(id: &str, settings: &ScheduleSettings, scope: &ScheduleScope<'_>) -> Result<()> {

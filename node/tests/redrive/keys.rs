@@ -27,7 +27,9 @@ fn backfill_of_a_deleted_occurrence_renews_only_the_refunded_keys() {
         let (mut fees, mut refunded) = (Vec::new(), Vec::new());
         for _ in 0..3 {
             let period = json!({"from": "2020-01-01T00:00:00Z", "to": "2021-01-01T00:00:00Z"});
-            assert_says(&shop.post("schedules/s/backfill", period)["warnings"], "deleted over 400 days ago");
+            let warnings = &shop.post("schedules/s/backfill", period)["warnings"];
+            assert_says(warnings, "deleted over 400 days ago");
+            assert_eq!(warnings.to_string().contains("set `stable_keys`"), workflow == "order");
             let fee = shop.succeed("fee");
             let id = fee["execution_id"].as_str().unwrap().to_owned();
             fees.push(key(fee));
@@ -66,16 +68,40 @@ fn deleted_execution_with_stable_keys_starts_again_only_if_nothing_stands() {
     shop.verify();
 }
 
-/// Backfills one occurrence of `order`, lets `run` end it, deletes it, and expects the next backfill to be refused.
-fn assert_not_repeated(body: &str, run: impl Fn(&Shop, &str)) {
-    const ID: &str = "s:2020-02-29T00:00:00Z";
-    let shop = Shop::new(&[&document("order", body)]);
+const OCCURRENCE: &str = "s:2020-02-29T00:00:00Z";
+
+/// Backfills one occurrence of `order`, lets `run` end it, deletes it, and backfills it again.
+fn repeat_occurrence(shop: &Shop, run: impl FnOnce(&Shop, &str)) {
     shop.post("schedules", json!({"schedule_id": "s", "workflow": "order", "cron": "0 0 29 2 *"}));
     let period = json!({"from": "2020-01-01T00:00:00Z", "to": "2021-01-01T00:00:00Z"});
     shop.post("schedules/s/backfill", period.clone());
-    run(&shop, ID);
-    shop.run(&format!("delete {ID}"));
+    run(shop, OCCURRENCE);
+    shop.run(&format!("delete {OCCURRENCE}"));
     shop.post("schedules/s/backfill", period);
+}
+
+#[test]
+fn repeated_occurrence_that_meets_its_earlier_child_is_suspended_and_refunds_nothing() {
+    let body = format!(
+        "steps: [{{id: charge, task: t, compensate: {{task: t}}}}, {{id: part, after: [charge], {}}}]",
+        calls("parcel")
+    );
+    let shop = Shop::new(&[&document("parcel", "steps: [{id: ship, task: t}]"), &document("order", &body)]);
+    repeat_occurrence(&shop, |shop, id| {
+        ["charge", "ship"].iter().for_each(|unit| drop(shop.succeed(unit)));
+        shop.ends(id, "COMPLETED");
+    });
+    shop.succeed("charge");
+    let part = || shop.get(&format!("executions/{OCCURRENCE}"))["units"]["part"].clone();
+    let part = eventually("the refusal", || Some(part()).filter(|it| it["error"]["code"] == "CHILD_ID_TAKEN"));
+    assert_eq!(part["status"], "SUSPENDED");
+    shop.verify();
+}
+
+/// Expects the second backfill of an occurrence to be refused.
+fn assert_not_repeated(body: &str, run: impl FnOnce(&Shop, &str)) {
+    let shop = Shop::new(&[&document("order", body)]);
+    repeat_occurrence(&shop, run);
     eventually("a refusal", || shop.get("schedules/s").to_string().contains("may still be in effect").then_some(()));
     shop.verify();
 }

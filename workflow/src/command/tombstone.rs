@@ -1,4 +1,4 @@
-//! What outlives a deleted execution whose keys a new start would derive again (L11).
+//! The tombstone of a deleted execution whose keys a new start would derive again (L11).
 //!
 //! A key changes only if its effect is known to be undone. All others stay, so that their receivers ignore the repeat.
 
@@ -66,9 +66,11 @@ impl Run {
     /// The tombstone of this finished run, without the keys that it has inherited.
     #[must_use]
     pub fn tombstone(&self, ledger: &Ledger, was_rerun: bool) -> Tombstone {
+        // After a correction, a new execution would send a refused key with another input.
+        let is_corrected = self.state.tables.corrections.contains(CORRECTED_INPUT);
         let is_retired = |row: &&EffectRow| match key::is_undo(&row.unit) {
             true => row.state == EffectState::InEffect,
-            false => row.state == EffectState::Undone,
+            false => row.state == EffectState::Undone || is_corrected && row.state == EffectState::Refused,
         };
         // A correction may have replaced the first key of a unit.
         let first_key = |row: &EffectRow| self.keys.key_of(&row.unit, &self.execution_id, &self.state);
@@ -89,8 +91,7 @@ impl Run {
         // A refund with an unknown outcome, or whoever has settled an item, may have undone the work.
         let is_in_doubt =
             |item: &Item| item.kind != ItemKind::Failure || matches!(item.resolution, Some(Resolution::Settled { .. }));
-        let is_irregular =
-            ledger.items.iter().any(is_in_doubt) || self.state.tables.corrections.contains(CORRECTED_INPUT);
+        let is_irregular = is_corrected || ledger.items.iter().any(is_in_doubt);
         let has_option = self.definition().extras.has_stable_keys && self.state.head.parent.is_none();
         let mut standing = ledger.effects.iter().filter(|row| may_stand(row));
         let is_unsafe = match self.is_started_by_client() || has_option {

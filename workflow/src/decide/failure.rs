@@ -54,11 +54,22 @@ impl Walk<'_> {
         }
         let scope = LazyCell::new(|| self.scope(key).with_error(error));
         let rule = found.step.on_failure.iter().find(|rule| rule.when.as_ref().is_none_or(|w| self.matches(w, &scope)));
-        rule.map_or(OnFailure::Fail, |rule| rule.then)
+        let default = if self.has_met_earlier_child(key, error) { OnFailure::Suspend } else { OnFailure::Fail };
+        rule.map_or(default, |rule| rule.then)
     }
 }
 
 impl Facts<'_> {
+    /// True if a repeated occurrence, or a child, cannot start the child that its predecessor had. A failure would
+    /// compensate the work that the two share, or repeat it in another attempt of a block (L11).
+    fn has_met_earlier_child(&self, key: &str, error: &TaskError) -> bool {
+        let head = &self.state.head;
+        self.rules >= 3
+            && error.code == "CHILD_ID_TAKEN"
+            && (head.schedule_id.is_some() || head.parent.is_some())
+            && self.role(key) == Role::Acts
+    }
+
     pub(super) fn is_cancelled_by_code(&self, key: &str) -> bool {
         is_added(key) && self.state.closing(key).is_some_and(|closing| closing.reason == CloseReason::Cancelled)
     }

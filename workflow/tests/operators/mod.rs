@@ -1,6 +1,7 @@
 //! A seeded search over random businesses, with failures and an operator's actions.
 //!
 //! `ORBIT_SEARCH_RUNS` sets its length, and `ORBIT_SEARCH_SEED` the first business.
+//! `ORBIT_SEARCH_HISTORIES=1` prints the histories of each violation.
 
 mod bank;
 mod cases;
@@ -15,9 +16,10 @@ use random_documents::Tape;
 use random_documents::business::{Business, business};
 use serde_json::{Value as Json, json};
 use workflow::document::Format;
-use workflow::internal::working::LoadedDefinition;
-use workflow::internal::{CompiledDocument, ExploreOptions, Observation, Observer, compile_documents, explore};
-use workflow::state::RunStatus;
+use workflow::internal::working::{Event, LoadedDefinition, StepClosing};
+use workflow::internal::{
+    CompiledDocument, ExploreOptions, Observation, ObservedRun, Observer, compile_documents, explore,
+};
 use workflow::value::Value;
 
 use self::bank::{Bank, text};
@@ -54,11 +56,22 @@ fn hash(value: impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// Without `stable_keys`, a repeated occurrence that fails compensates the work that it shares with the deleted one.
+/// Without `stable_keys`, a repeated occurrence with a failure of its own compensates or retries the work that it
+/// shares with the deleted one. A backfill warns of that, as a rerun does.
 fn has_failed_backfill(seen: &Observation<'_>) -> bool {
-    let of_order = seen.runs.iter().filter(|it| it.run.execution_id() == "x").map(|it| &it.run.state().head);
-    let mut repeated = of_order.skip(1).skip_while(|head| head.run > 1);
-    repeated.any(|head| head.schedule_id.is_some() && matches!(head.status, RunStatus::Failed | RunStatus::TimedOut))
+    let is_order = |run: &&ObservedRun<'_>| run.run.execution_id() == "x" && run.run.state().head.run == 1;
+    let mut repeated = seen.runs.iter().enumerate().filter(|(_, run)| is_order(run)).skip(1);
+    let Some((first, _)) = repeated.find(|(_, run)| run.run.state().head.schedule_id.is_some()) else { return false };
+    let is_own = |closing: &StepClosing| closing.error.as_ref().is_none_or(|error| error.code != "CHILD_ID_TAKEN");
+    let mut events = seen.runs[first..].iter().flat_map(|run| run.history);
+    events.any(|it| matches!(&it.event, Event::StepClosing(closing) if closing.reason.is_bad() && is_own(closing)))
+}
+
+fn print_histories(seen: &Observation<'_>) {
+    for run in &seen.runs {
+        println!("{}", run.run.execution_id());
+        run.history.iter().for_each(|it| println!("  {} {}", it.timestamp_ms, it.event));
+    }
 }
 
 impl Observer for Search {
@@ -72,10 +85,13 @@ impl Observer for Search {
         }
         results.reached.extend(seen.actions.iter().find_map(|action| action.input.as_ref()).map(|_| "correction"));
         results.reached.extend(seen.runs.first().filter(|run| run.last_rerun > 0).map(|_| "rerun"));
-        let is_promised = |name: &str| ["Once", "Distinct"].contains(&name) || !has_failed_backfill(seen);
+        let is_promised = |name: &str| name == "Distinct" || !has_failed_backfill(seen);
         let violations = judge.verdicts().into_iter().filter_map(|(name, it)| Some((name, it.err()?)));
         for (property, message) in violations.filter(|(name, _)| is_promised(name)) {
             let example = format!("{message} (ORBIT_SEARCH_SEED={})\n{}{}", self.seed, seen.case(), self.documents);
+            if setting("ORBIT_SEARCH_HISTORIES").is_some() {
+                print_histories(seen);
+            }
             let (count, shortest) = results.violations.entry(property).or_insert((0, example.clone()));
             *count += 1;
             if example.len() < shortest.len() {
@@ -163,6 +179,16 @@ fn search(seed: u64, results: &Arc<Mutex<Results>>) {
     };
     let found = explore(&definitions, Some(&cases.to_string()), &options, &mut |_| {}).unwrap();
     assert_eq!(found.cases[0].error, None, "ORBIT_SEARCH_SEED={seed}");
+}
+
+/// Businesses in which the long search has found a fault.
+#[test]
+fn earlier_findings_stay_fixed() {
+    let results = Arc::new(Mutex::new(Results::default()));
+    for seed in [101_935, 102_901, 110_134] {
+        search(seed, &results);
+    }
+    assert_eq!(results.lock().unwrap().violations, BTreeMap::new());
 }
 
 fn setting(name: &str) -> Option<u64> {

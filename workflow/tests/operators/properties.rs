@@ -217,6 +217,12 @@ impl<'o> Judge<'o> {
                     || std::ptr::eq(self.seen.runs[top.last_rerun].run, self.owner(call))
             };
             let Some(action) = actions.rfind(is_own).filter(|it| it.had_ended) else { return Ok(()) };
+            // Work that took effect after its own refund was given up before the action.
+            let is_earlier_refund =
+                |it: &ObservedCall<'_>| it.position < action.position && text(it, "key") == Some(&call.idempotency_key);
+            if self.seen.calls.iter().any(|it| is_earlier_refund(it) && it.succeeds_at_ms.is_some()) {
+                return Ok(());
+            }
             let is_forecast = self.callers(call).into_iter().any(|(run, unit)| {
                 let key = run.ledger.effects.iter().rfind(|row| &*row.unit == unit).map(|row| &row.idempotency_key);
                 action.forecasts.iter().any(|(at, forecast)| {
@@ -234,13 +240,19 @@ impl<'o> Judge<'o> {
         let allowed = &self.fresh.iter().find(|(known, _)| *known == input).unwrap().1;
         let is_new = |call: &ObservedCall<'_>| {
             let mut same = self.seen.calls.iter().filter(|it| it.idempotency_key == call.idempotency_key);
-            call.position > action.position && same.all(|it| it.position > action.position)
+            let is_corrected = self.starts_until(call.run) == self.starts_until(action.forecasts[0].0);
+            is_corrected && call.position > action.position && same.all(|it| it.position > action.position)
         };
         let follows_input = |it: &Payment<'_>| !["signal-", "fee"].iter().any(|other| it.reference.starts_with(other));
         let mut payments = self.bank.payments.values().filter(|it| is_new(it.call) && follows_input(it));
         payments.try_for_each(|Payment { reference, .. }| {
             require(allowed.contains(*reference), || format!("{reference} is paid, which {input} does not authorise"))
         })
+    }
+
+    /// The number of times that the order was started, up to this run. A repeated start has the first input.
+    fn starts_until(&self, run: usize) -> usize {
+        self.seen.runs[..=run].iter().filter(|it| it.run.execution_id() == "x" && it.run.state().head.run == 1).count()
     }
 
     /// Compensations and end handlers are exempt, and so is all work of their children.
