@@ -76,7 +76,8 @@ impl Activation {
     }
 
     async fn journal(&mut self) -> Vec<pb::FunctionStep> {
-        let (mut steps, mut journal_after) = (Vec::new(), Some(String::new()));
+        let mut steps = Vec::new();
+        let mut journal_after = Some(String::new());
         while journal_after.is_some() {
             let page =
                 self.send(UpdateFunctionRequest { journal_after, build_id: "a".into(), ..Default::default() }).await;
@@ -88,7 +89,8 @@ impl Activation {
 }
 
 async fn signal(node: &Node, id: &str) {
-    let (execution_id, signal) = (id.into(), "go".into());
+    let execution_id = id.into();
+    let signal = "go".into();
     node.signal(SendSignal { execution_id, signal, payload: json("7"), dedup_id: None, start: None }).await.unwrap();
 }
 
@@ -127,7 +129,8 @@ async fn chain_through_a_follower_costs_one_commit_per_step_and_survives_a_failo
 #[tokio::test(start_paused = true)]
 async fn worker_that_is_lost_after_each_commit_repeats_no_finished_step() {
     let cluster = Cluster::start(1, settings(1)).await;
-    let (node, mut runs) = (cluster.node(1), BTreeMap::<String, Vec<String>>::new());
+    let node = cluster.node(1);
+    let mut runs = BTreeMap::<String, Vec<String>>::new();
     let mut code = Activation::start(node, "e").await;
     let mut entries = vec![add("main.s@0", INLINE)];
     for number in 1..=12 {
@@ -188,7 +191,8 @@ async fn limit_holds_inline_steps_but_no_activation() {
     let node = cluster.node(1);
     let settings = Some(LimitSettings { task: Some("f*".into()), concurrency: Some(1), ..Default::default() });
     node.set_limit(&SetLimitRequest { name: "one".into(), settings, ..Default::default() }).await.unwrap();
-    let (mut first, mut second) = (Activation::start(node, "a").await, Activation::start(node, "b").await);
+    let mut first = Activation::start(node, "a").await;
+    let mut second = Activation::start(node, "b").await;
     assert!(first.update([add("main.s@1", INLINE)]).await.tasks.is_empty());
     let task = first.wait(Vec::new()).await.tasks.remove(0);
 
@@ -227,7 +231,8 @@ async fn refused_output_discards_the_steps_that_were_built_on_it() {
 #[tokio::test(start_paused = true)]
 async fn resuming_a_repeat_reads_only_a_sample_of_its_finished_iterations() {
     let cluster = Cluster::start(1, settings(1)).await;
-    let (node, mut costs) = (cluster.node(1), Vec::new());
+    let node = cluster.node(1);
+    let mut costs = Vec::new();
     for (id, iterations) in [("short", 20), ("long", 1_000)] {
         let mut code = Activation::start(node, id).await;
         code.update([add("main.l@1", r#"{"kind":"repeat"}"#)]).await;
@@ -306,7 +311,8 @@ async fn redrive_subscribes_many_keyed_waits_again() {
 #[tokio::test(start_paused = true)]
 async fn unseen_signal_survives_a_failover_and_reaches_the_next_run() {
     let mut cluster = Cluster::start(3, settings(1)).await;
-    let (leader, follower) = (number_of(&cluster, 1), number_of(&cluster, 0));
+    let leader = number_of(&cluster, 1);
+    let follower = number_of(&cluster, 0);
     let node = &cluster.node(follower).clone();
     let unseen = |entry| FunctionEntry { seen: Some(0), ..entry };
     let mut code = Activation::start(node, "e").await;

@@ -134,7 +134,8 @@ async fn resume_late(node: &Node, worker: &Registered) -> Option<String> {
 async fn resume_after_the_timeout_starts_no_task_in_the_run_a_child_or_a_signals_receiver() {
     for workflow in ["timeout", "parent", "sender", "crowd"] {
         let cluster = cluster().await;
-        let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+        let node = cluster.node(1);
+        let worker = register(cluster.node(1), "w", &["t"]).await;
         begin(node, start("warehouse", "warehouse", "{}")).await;
         begin(node, start(workflow, "order", "{}")).await;
         let charge = poll(node, &worker).await;
@@ -150,7 +151,8 @@ async fn resume_after_the_timeout_starts_no_task_in_the_run_a_child_or_a_signals
 async fn resume_after_a_timeout_or_deadline_dispatches_no_queued_task() {
     for (workflow, status) in [("timeout", "TIMED_OUT"), ("deadline", "FAILED")] {
         let cluster = cluster().await;
-        let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+        let node = cluster.node(1);
+        let worker = register(cluster.node(1), "w", &["t"]).await;
         begin(node, start(workflow, "order", "{}")).await;
         complete(node, &poll(node, &worker).await, "{}").await;
         node.pause("order").await.unwrap();
@@ -163,7 +165,8 @@ async fn resume_after_a_timeout_or_deadline_dispatches_no_queued_task() {
 #[tokio::test(start_paused = true)]
 async fn timer_that_was_due_before_the_timeout_still_fires_first() {
     let cluster = cluster().await;
-    let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+    let node = cluster.node(1);
+    let worker = register(cluster.node(1), "w", &["t"]).await;
     begin(node, start("race", "order", "{}")).await;
     node.pause("order").await.unwrap();
     assert_eq!(resume_late(node, &worker).await, None);
@@ -186,7 +189,8 @@ async fn pack_past_the_deadline(node: &Node, worker: &Registered) {
 #[tokio::test(start_paused = true)]
 async fn descendant_of_a_paused_execution_stops_at_its_deadline() {
     let cluster = cluster().await;
-    let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+    let node = cluster.node(1);
+    let worker = register(cluster.node(1), "w", &["t"]).await;
     pack_past_the_deadline(node, &worker).await;
     assert_eq!(resume_late(node, &worker).await.unwrap(), "compensate:pack");
     assert_eq!(end(node, "order").await, "FAILED");
@@ -196,9 +200,11 @@ async fn descendant_of_a_paused_execution_stops_at_its_deadline() {
 #[tokio::test(start_paused = true)]
 async fn descendant_goes_on_once_a_migration_has_removed_the_deadline() {
     let cluster = cluster().await;
-    let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+    let node = cluster.node(1);
+    let worker = register(cluster.node(1), "w", &["t"]).await;
     pack_past_the_deadline(node, &worker).await;
-    let (execution_id, version) = ("order".to_owned(), "2.0.0".to_owned());
+    let execution_id = "order".to_owned();
+    let version = "2.0.0".to_owned();
     node.migrate(&MigrateExecutionRequest { execution_id, version, ..Default::default() }).await.unwrap();
     complete(node, &poll(node, &worker).await, "{}").await;
     assert_eq!(end(node, "order.carrier").await, "COMPLETED");
@@ -210,9 +216,11 @@ async fn descendant_goes_on_once_a_migration_has_removed_the_deadline() {
 #[tokio::test(start_paused = true)]
 async fn child_of_a_handler_goes_on_once_its_parent_has_closed_in_time() {
     let cluster = cluster().await;
-    let (node, worker) = (cluster.node(1), register(cluster.node(1), "w", &["t"]).await);
+    let node = cluster.node(1);
+    let worker = register(cluster.node(1), "w", &["t"]).await;
     begin(node, start("draining", "order", "{}")).await;
-    let (execution_id, signal) = ("order".to_owned(), "go".to_owned());
+    let execution_id = "order".to_owned();
+    let signal = "go".to_owned();
     node.signal(SendSignal { execution_id, signal, payload: json("{}"), dedup_id: None, start: None }).await.unwrap();
     let pack = poll(node, &worker).await;
     tokio::time::sleep(Duration::from_secs(4)).await;

@@ -272,6 +272,7 @@ impl Audit {
             }
             () => "was not compensated",
         };
+        tracing::info!(target: "bank", execution = ?evidence.execution(execution_id, order));
         self.faults.push(format!("I53 {order}: {path} is charged, but {execution_id} {unit} {fault}"));
         "unreported"
     }
