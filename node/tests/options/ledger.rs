@@ -133,6 +133,20 @@ fn success_that_arrives_after_its_refund_is_an_open_item() {
 }
 
 #[test]
+fn success_that_arrives_after_a_failed_refund_stays_an_uncertain_effect() {
+    let shop = Shop::new(&[&document("order", SAGA)]);
+    shop.start("order", "o");
+    let charge = shop.take("charge");
+    shop.run("cancel o");
+    shop.fail("compensate:charge");
+    shop.ends("o", "CANCELLED");
+    shop.post("tasks/complete", json!({"token": charge["token"]}));
+    assert_eq!(shop.get("executions/o/explanation")["uncertain_effects"], json!(["charge"]));
+    assert_eq!(shop.ids("problem=uncertain_effects"), ["o"]);
+    shop.verify();
+}
+
+#[test]
 fn orders_whose_reruns_a_limit_has_cancelled_are_listed_once_and_can_be_rerun() {
     let shop = Shop::new(&[&document("order", "steps: [{id: ship, task: t}]")]);
     let orders = ["a", "b", "c", "d", "e"];

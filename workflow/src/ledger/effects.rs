@@ -143,7 +143,9 @@ impl LedgerFold {
     fn item(&self, request: &Request, row: &EffectRow, is_pending: &mut bool) -> Option<Item> {
         let unit = &request.unit;
         let undo = row.compensated_as.as_ref().and_then(|scope| Some((scope, self.undos.get(scope)?)));
-        if let Some(reported) = undo.and_then(|(scope, _)| self.success_after_undo(request, scope)) {
+        // If the compensation has failed, their order does not matter, and the doubt stays.
+        let working_undo = undo.filter(|(_, undo)| !self.has_failed(undo));
+        if let Some(reported) = working_undo.and_then(|(scope, _)| self.success_after_undo(request, scope)) {
             let message = format!("Step {unit} succeeded after its compensation was sent");
             return Some(Item::new(ItemKind::LateSuccess, unit, reported, message));
         }
