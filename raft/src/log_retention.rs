@@ -7,6 +7,8 @@
 //! A follower that receives a snapshot needs the entries after it. Those entries are pinned during the transfer and
 //! briefly afterwards, whatever their size. openraft itself keeps entries that it is replicating.
 //!
+//! A group that has become quiet keeps only what a follower still lacks, because no new entries will push out the old.
+//!
 //! ```text
 //!   purged … │ kept ………………… durable │ not durable yet … applied … last │
 //!            └ by entries or bytes,  └ by entries or bytes, whichever comes
@@ -17,12 +19,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::AsyncRuntime;
-use openraft::async_runtime::Instant as _;
+use openraft::async_runtime::{Instant as _, WatchReceiver};
 
 use crate::consensus::RaftLogId;
+use crate::disk::Disk;
 use crate::environment::Environment;
 use crate::group::{Group, MembershipError};
-use crate::log_store::GroupLog;
+use crate::log_store::{GroupLog, key};
 use crate::network::SnapshotTransfers;
 use crate::runtime::spawn_boxed;
 use crate::settings::Settings;
@@ -33,6 +36,13 @@ const CHECK_PAUSE: Duration = Duration::from_millis(50);
 /// Maximum size of the log entries that a group retains because the backup has not archived them yet. Above this size,
 /// the log is purged as usual, which ends the archive.
 const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
+
+/// A group is quiet if it has applied at most [`QUIET_BYTES`] in a period of this length.
+const PERIOD: Duration = Duration::from_secs(60);
+/// Also the size of the log that a quiet group keeps. Sizes are known in pieces of 1 MiB.
+const QUIET_BYTES: u64 = 2 << 20;
+
+type Instant<E> = <<E as Environment>::Runtime as AsyncRuntime>::Instant;
 
 /// A callback that reads a group's rows and returns the first log index that the backup has not archived yet.
 pub type ArchivePin = Arc<dyn Fn(&crate::state_store::read::Reader<'_>) -> Option<u64> + Send + Sync>;
@@ -47,6 +57,12 @@ pub(crate) struct LogRetention<E: Environment> {
     snapshot_asked: u64,
     /// Exclusive end of the last requested purge.
     purge_asked: u64,
+    /// The end of the current period, and the first index that was not applied when it began.
+    period: (Instant<E>, u64),
+    /// True if the group was quiet in the last period.
+    is_quiet: bool,
+    /// True if a quiet group has purged entries whose disk space is not reclaimed yet.
+    has_shrunk: bool,
 }
 
 impl<E: Environment> LogRetention<E> {
@@ -56,7 +72,18 @@ impl<E: Environment> LogRetention<E> {
         archive_pin: Option<ArchivePin>,
         settings: Settings,
     ) -> Self {
-        LogRetention { log, transfers, archive_pin, settings, snapshot_asked: 0, purge_asked: 0 }
+        let period = (Instant::<E>::now() + PERIOD, log.last().map_or(0, |last| last.index + 1));
+        LogRetention {
+            log,
+            transfers,
+            archive_pin,
+            settings,
+            snapshot_asked: 0,
+            purge_asked: 0,
+            period,
+            is_quiet: false,
+            has_shrunk: false,
+        }
     }
 
     /// Spawns the retention task, which ends when the group stops or is dropped.
@@ -68,21 +95,48 @@ impl<E: Environment> LogRetention<E> {
         spawn_boxed::<E::Runtime>(async move {
             loop {
                 let behind = |last: Option<RaftLogId>| last.map_or(0, |last| last.index + 1);
+                self.end_period_if_due(behind(applied.get()));
                 let Some(group) = group.upgrade() else { return };
                 let result = self.enforce(&group, behind(applied.get()), behind(snapshot.get())).await;
                 drop(group);
                 if result.is_err() {
                     return;
                 }
-                E::Runtime::sleep_until(<E::Runtime as AsyncRuntime>::Instant::now() + CHECK_PAUSE).await;
+                E::Runtime::sleep_until(Instant::<E>::now() + CHECK_PAUSE).await;
+                let may_shrink = self.has_shrunk || self.is_large();
                 tokio::select! {
                     biased;
                     changed = applied.changed() => if changed.is_err() { return },
                     changed = snapshot.changed() => if changed.is_err() { return },
                     () = self.transfers.released() => {}
+                    () = E::Runtime::sleep_until(self.period.0), if may_shrink => {}
                 }
             }
         });
+    }
+
+    fn first_index(&self) -> u64 {
+        self.log.purged().map_or(0, |purged| purged.index + 1)
+    }
+
+    /// True if shrinking the log is worth a flush and a compaction.
+    fn is_large(&self) -> bool {
+        self.log.size_bytes(self.first_index(), u64::MAX) > 3 * QUIET_BYTES
+    }
+
+    fn end_period_if_due(&mut self, applied: u64) {
+        let (end, first_applied) = self.period;
+        if Instant::<E>::now() < end {
+            return;
+        }
+        self.is_quiet = self.log.size_bytes(first_applied, applied) <= QUIET_BYTES;
+        self.period = (Instant::<E>::now() + PERIOD, applied);
+        if std::mem::take(&mut self.has_shrunk) {
+            // Without further writes, RocksDB would not compact the range.
+            let disk = self.log.disk().clone();
+            let purged = key::entries(self.log.group(), 0, self.first_index());
+            spawn_boxed::<E::Runtime>(async move { _ = E::spawn_blocking(move || disk.reclaim_range(&purged)).await });
+        }
     }
 
     /// Triggers a snapshot or a purge if one is due. `applied` and `snapshot` are each one past the last included
@@ -90,12 +144,17 @@ impl<E: Environment> LogRetention<E> {
     async fn enforce(&mut self, group: &Group<E>, applied: u64, snapshot: u64) -> Result<(), MembershipError> {
         let durable = snapshot.min(group.durable_next());
         let since = durable.max(self.snapshot_asked);
-        if since < applied && self.log.size_bytes(since, applied) >= self.settings.snapshot_every_bytes {
+        let shrinks = self.is_quiet && self.is_large();
+        let snapshot_bytes = if shrinks { QUIET_BYTES } else { self.settings.snapshot_every_bytes };
+        if since < applied && self.log.size_bytes(since, applied) >= snapshot_bytes {
             self.snapshot_asked = applied;
             group.take_snapshot().await?;
         }
-        let first = self.log.purged().map_or(0, |purged| purged.index + 1);
-        let by_bytes = self.log.first_within(durable, self.settings.log_kept_bytes);
+        let first = self.first_index();
+        let mut by_bytes = self.log.first_within(durable, self.settings.log_kept_bytes);
+        if shrinks {
+            by_bytes = by_bytes.max(self.log.first_within(durable, QUIET_BYTES).min(first_unreplicated(group)));
+        }
         let mut end = purge_end(&self.settings, first, durable, by_bytes, self.transfers.first_needed());
         if end > first.max(self.purge_asked) {
             let pin = self.archive_pin.as_ref().and_then(|pin| group.read(|reader| pin(reader)));
@@ -105,10 +164,19 @@ impl<E: Environment> LogRetention<E> {
         }
         if end > first.max(self.purge_asked) {
             self.purge_asked = end;
+            self.has_shrunk |= shrinks;
             group.purge_log(end - 1).await?;
         }
         Ok(())
     }
+}
+
+/// The first index that some replica lacks. Only the leader knows it, and only its log is read for the others.
+fn first_unreplicated<E: Environment>(group: &Group<E>) -> u64 {
+    let metrics = group.raft().metrics();
+    let metrics = metrics.borrow_watched();
+    let matched = metrics.replication.iter().flatten().map(|(_, id)| id.as_ref().map_or(0, |id| id.index + 1));
+    matched.min().unwrap_or(u64::MAX)
 }
 
 /// Returns the exclusive end of the range to purge from a log that starts at `first`. The result is at most `durable`.

@@ -48,8 +48,10 @@ fn store<D: StateDisk>(log: D, state: D, dir: Option<TempDir>) -> Store<D> {
     let (log, writer) = Log::open(log, fatal.clone());
     let writer = Some(std::thread::spawn(move || futures::executor::block_on(writer)));
     let clock = Arc::new(GroupClock::new(GROUP, MemberId(1), PeerClocks::new(SystemClock), 0));
-    let machine = StateMachine::load(GROUP, state, clock, fatal).unwrap();
-    (Guard { writer, closed, _dir: dir }, log.group(GROUP).unwrap(), machine)
+    let log = log.group(GROUP).unwrap();
+    // The suite applies empty entries that are not in the log.
+    let machine = StateMachine::load(GROUP, state, Arc::new(Ok), clock, fatal).unwrap();
+    (Guard { writer, closed, _dir: dir }, log, machine)
 }
 
 struct Memory;

@@ -1,13 +1,14 @@
 //! The log is purged by entry count and by size, but never beyond a durable snapshot.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use orbit_raft::{Group, GroupStatus, RaftNode, Settings};
 use tokio::sync::watch;
 
-use crate::support;
 use crate::support::real::{Point, Real, pass};
 use crate::support::{GROUP, leads, open_storage, parts, put, within};
+use crate::{linked, support};
 
 const ENTRY_BYTES: usize = 256 << 10;
 
@@ -96,4 +97,28 @@ async fn log_is_not_purged_before_the_snapshot_is_durable() {
         drop(group);
         node.shutdown().await.unwrap();
     }
+}
+
+#[test]
+fn quiet_log_shrinks_once_every_replica_has_it() {
+    linked::run(async |network| {
+        let nodes = [network.node(1).await, network.node(2).await];
+        let leader = linked::create(&nodes[0], GROUP, 1).await;
+        let replica = linked::join(&leader, &nodes[1], 0).await;
+        linked::catch_up(&leader, &replica).await;
+        network.links().isolated.insert(2);
+        let first = leader.status().last_index;
+        for n in 0..40 {
+            leader.propose(vec![put("row", &format!("{n}").repeat(ENTRY_BYTES))]).await.unwrap();
+        }
+        let last = leader.status().last_index.unwrap();
+        tokio::time::sleep(Duration::from_secs(200)).await;
+        assert!(leader.status().purged.map(|id| id.index) <= first, "the replica still needs these entries");
+
+        network.links().isolated.clear();
+        for group in [&leader, &replica] {
+            group.wait_for(|status| status.purged.is_some_and(|id| id.index + 10 > last)).await.unwrap();
+        }
+        assert!(network.links().transfers.is_empty(), "the replica has caught up from the log");
+    });
 }

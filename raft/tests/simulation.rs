@@ -249,7 +249,10 @@ impl Run {
 fn seeds() -> Vec<u64> {
     match std::env::var("ORBIT_SEED") {
         Ok(seed) => vec![seed.parse().unwrap()],
-        Err(_) => (1..=std::env::var("ORBIT_SEEDS").map_or(20, |seeds| seeds.parse().unwrap())).collect(),
+        Err(_) => {
+            let number = |name, default| std::env::var(name).map_or(default, |text| text.parse().unwrap());
+            (number("PROPTEST_RNG_SEED", 1)..).take(number("ORBIT_SEEDS", 20) as usize).collect()
+        }
     }
 }
 

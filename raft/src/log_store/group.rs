@@ -74,6 +74,10 @@ impl<D: Disk> GroupLog<D> {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    pub(crate) fn group(&self) -> GroupId {
+        self.group
+    }
+
     pub(crate) fn disk(&self) -> &D {
         &self.disk
     }
@@ -211,6 +215,7 @@ impl<D: Disk> GroupLog<D> {
     }
 
     /// Reads the entries of a range, without gaps. The range is clamped to the log.
+    #[cfg(test)]
     pub(crate) fn read(&self, range: impl RangeBounds<u64>) -> Result<Vec<RaftEntry>, Error> {
         let (from, to) = half_open(&range);
         self.read_some(from, to, usize::MAX)

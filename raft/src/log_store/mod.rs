@@ -16,6 +16,7 @@ mod group;
 #[cfg(test)]
 mod group_test;
 pub(crate) mod key;
+pub(crate) mod placeholder;
 mod sizes;
 #[cfg(test)]
 mod sizes_test;

@@ -9,30 +9,46 @@ use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 
 use super::group::half_open;
+use super::placeholder::replace_if_large;
 use super::{Error, GroupLog};
 use crate::consensus::{RaftEntry, RaftLogId, RaftVote, Runtime, Types};
 use crate::disk::Disk;
 
-/// Approximate size limit of one read, for replication and for applying.
-const READ_BYTES: usize = 8 << 20;
+/// Approximate size limit of one read, for replication and for applying. Every group may hold one at a time.
+const READ_BYTES: usize = 2 << 20;
 
 fn next_index(id: Option<RaftLogId>) -> u64 {
     id.map_or(0, |id| id.index + 1)
 }
 
 impl<RT: Runtime, D: Disk> RaftLogReader<Types<RT>> for GroupLog<D> {
+    /// Reads entries with [placeholders](super::placeholder). openraft calls this only to find log ids and memberships,
+    /// and to apply entries again after a start.
     async fn try_get_log_entries<RB: RangeBounds<u64> + Clone + Debug + OptionalSend>(
         &mut self,
         range: RB,
     ) -> Result<Vec<RaftEntry>, io::Error> {
-        Ok(self.read(range)?)
+        let (mut from, to) = half_open(&range);
+        let mut entries = Vec::new();
+        loop {
+            let piece = match entries.is_empty() {
+                true => self.read_some(from, to, READ_BYTES)?,
+                false => self.read_existing(from, to, READ_BYTES)?,
+            };
+            let Some(last) = piece.last() else { return Ok(entries) };
+            from = last.log_id.index + 1;
+            entries.extend(piece.into_iter().map(replace_if_large));
+            if from >= to.min(next_index(self.last())) {
+                return Ok(entries);
+            }
+        }
     }
 
     async fn read_vote(&mut self) -> Result<Option<RaftVote>, io::Error> {
         Ok(self.vote())
     }
 
-    /// Streams the entries to apply. An entry can be committed before this node has synced it, so the stream waits for
+    /// Streams the entries to apply, with placeholders. An entry can be committed before this node has synced it, so the stream waits for
     /// the local sync. The state therefore never contains an entry that the log can still lose, and a log that ends
     /// before the applied index is known to be truncated.
     ///
@@ -56,8 +72,8 @@ impl<RT: Runtime, D: Disk> RaftLogReader<Types<RT>> for GroupLog<D> {
                     Err(error) => return Some((stream::iter(vec![Err(error.into())]), None)),
                 };
                 let last = entries.last()?.log_id.index;
+                let entries: Vec<_> = entries.into_iter().map(replace_if_large).map(Ok).collect();
                 log.wait_saved(last).await;
-                let entries: Vec<_> = entries.into_iter().map(Ok).collect();
                 Some((stream::iter(entries), Some(last + 1)))
             }
         });

@@ -1,4 +1,4 @@
-//! Reads from a log with missing entries.
+//! openraft's reads of the log.
 
 use std::io;
 
@@ -7,7 +7,7 @@ use openraft::{EntryPayload, RaftLogReader};
 use orbit_proto::store;
 
 use super::{GroupLog, Log, key};
-use crate::consensus::{RaftEntry, RaftLogId, Types, entry_out, log_id_in};
+use crate::consensus::{Proposal, RaftEntry, RaftLogId, Types, entry_bytes, entry_out, log_id_in};
 use crate::disk::{Batch, Disk, FatalHook, MemoryDisk};
 use crate::runtime::PlainRuntime;
 use crate::types::GroupId;
@@ -57,4 +57,21 @@ async fn replication_read_never_skips_missing_or_purged_entries() {
     log.purge(id(4)).await.unwrap();
     assert!(to_replicate(log.clone(), 3).await.is_err());
     assert_eq!(to_replicate(log, 5).await.unwrap(), 5);
+}
+
+#[tokio::test]
+async fn entries_that_wait_to_be_applied_are_small_and_load_whole() {
+    async fn read_ahead(mut log: impl RaftLogReader<Types<PlainRuntime>>) -> [Vec<RaftEntry>; 2] {
+        let streamed = log.entries_stream(10..20).await.try_collect().await.unwrap();
+        [streamed, log.try_get_log_entries(10..).await.unwrap()]
+    }
+    let log = log_without(&[]).await;
+    let payload = |index: u64| EntryPayload::Normal(Proposal(vec![index as u8; 1 << 20].into()));
+    let entries = Vec::from_iter((10..20).map(|index| RaftEntry { log_id: id(index), payload: payload(index) }));
+    log.append(entries.clone(), Box::new(|| {})).await.unwrap();
+    let load = log.entry_loader();
+    for waiting in read_ahead(log).await {
+        assert!(waiting.iter().map(entry_bytes).sum::<usize>() < 1 << 10);
+        assert!(waiting.into_iter().map(|entry| load(entry).unwrap()).eq(entries.clone()));
+    }
 }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::StreamExt;
 use orbit_proto::peer::{ClockReply, Frame, FrameBatch, FrameKind, Hello};
 use prost::Message;
-use tokio::sync::{mpsc, oneshot, watch};
+use tokio::sync::{Semaphore, mpsc, oneshot, watch};
 
 use super::backlog::{Backlog, SlowFlag};
 use super::{Error, Incoming, KEEP_ALIVE, PeerIdentities, Pipe, Transport, yield_once};
@@ -20,6 +20,8 @@ use crate::types::{NodeId, PeerAddress};
 
 /// Capacity of the send queue.
 const QUEUE: usize = 1024;
+/// Maximum size of the unanswered large appends. The peer holds them in memory until it has synced them.
+pub(super) const WINDOW_BYTES: usize = 32 << 20;
 /// Maximum number of frames per message.
 const BATCH_FRAMES: usize = 128;
 /// Approximate size limit of a message.
@@ -50,6 +52,8 @@ struct Request {
 pub(super) struct PeerLink {
     requests: mpsc::Sender<Request>,
     pub(super) slow: SlowFlag,
+    /// The bytes that all groups together may still send in large appends.
+    pub(super) window: Arc<Semaphore>,
 }
 
 impl PeerLink {
@@ -62,7 +66,7 @@ impl PeerLink {
         let link = Link { transport, address, handshake, refused: None, backlog: Backlog::default() };
         let slow = link.backlog.slow.clone();
         drop(RT::spawn(link.run::<RT>(waiting)));
-        PeerLink { requests, slow }
+        PeerLink { requests, slow, window: Arc::new(Semaphore::new(WINDOW_BYTES)) }
     }
 
     /// Sends a request. The requests of a group are sent in call order.

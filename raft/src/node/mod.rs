@@ -271,7 +271,8 @@ impl<E: Environment> RaftNode<E> {
         })?;
         check(id, &log, record.log_id.map(log_id_in), installed.map(log_id_in))?;
         let clock = Arc::new(GroupClock::new(id, member, self.clocks.clone(), record.time_ms));
-        let machine = StateMachine::load(id, self.state.clone(), Arc::clone(&clock), self.fatal.clone())?;
+        let machine =
+            StateMachine::load(id, self.state.clone(), log.entry_loader(), Arc::clone(&clock), self.fatal.clone())?;
         let machine = machine.with_instruments(self.instruments.clone());
         let (barriers, durable, machine_dropped) = (machine.barriers(), machine.durable(), machine.dropped());
         let (transfers, throttle) = (Arc::<SnapshotTransfers>::default(), Arc::<LearnerThrottle>::default());

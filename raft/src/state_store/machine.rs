@@ -25,6 +25,7 @@ use crate::consensus::{
 use crate::disk::{Batch, FatalHook, FrozenRows, KeyRange, StateDisk};
 use crate::failpoint::{self, Failpoint};
 use crate::log_store::key::{decode, encode};
+use crate::log_store::placeholder::EntryLoader;
 use crate::member::MemberId;
 use crate::phase::{self, Phase};
 use crate::telemetry::{Instruments, SPAN_TARGET};
@@ -39,6 +40,7 @@ const BATCH_ENTRIES: usize = 1024;
 pub(crate) struct StateMachine<D: StateDisk> {
     group: GroupId,
     disk: D,
+    load_entry: EntryLoader,
     clock: Arc<GroupClock>,
     fatal: FatalHook,
     barriers: Arc<Barriers<D>>,
@@ -109,13 +111,19 @@ type RaftSnapshot<D> = Snapshot<Committed, RaftMembership, SnapshotData<D>>;
 
 impl<D: StateDisk> StateMachine<D> {
     /// Loads the state machine of a group. Its rows must already be durable.
-    pub(crate) fn load(group: GroupId, disk: D, clock: Arc<GroupClock>, fatal: FatalHook) -> Result<Self, Error> {
+    pub(crate) fn load(
+        group: GroupId,
+        disk: D,
+        load_entry: EntryLoader,
+        clock: Arc<GroupClock>,
+        fatal: FatalHook,
+    ) -> Result<Self, Error> {
         let applied = disk.read(|view| Reader::new(group, view).record())?;
         note_voters(&clock, &applied);
         let durable = DurableIndex::default();
         durable.reached(applied.log_id.map(log_id_in));
         let (instruments, barriers, dropped) = (Instruments::default(), Arc::default(), watch::Sender::new(()));
-        Ok(StateMachine { group, disk, clock, fatal, barriers, durable, applied, instruments, dropped })
+        Ok(StateMachine { group, disk, load_entry, clock, fatal, barriers, durable, applied, instruments, dropped })
     }
 
     pub(crate) fn with_instruments(self, instruments: Instruments) -> Self {
@@ -250,6 +258,7 @@ impl<RT: Runtime, D: StateDisk> RaftStateMachine<Types<RT>> for StateMachine<D> 
             while round.len() < BATCH_ENTRIES && size_bytes < BATCH_BYTES {
                 let Some(next) = entries.next().await else { break };
                 let (entry, responder) = next?;
+                let entry = (self.load_entry)(entry)?;
                 size_bytes += crate::consensus::entry_bytes(&entry);
                 round.push(entry);
                 responders.push(responder);
