@@ -6,8 +6,10 @@
 //! - `note`: late results and settlements, which record no event
 //! - `scopes`: which blocks and steps are open, closing or given up
 //! - `fold`: the fold itself; `effects`, `signals`: the states and open items that follow from it
+//! - `collected`: the signals that a function keeps although their block was stopped
 //! - `trigger`: the events after which a run may have an open item
 
+mod collected;
 mod effects;
 mod fold;
 mod note;

@@ -76,7 +76,7 @@ pub(crate) struct StepSpec {
     pub target: String,
     pub digest: String,
     pub source: String,
-    excerpt: String,
+    pub(crate) excerpt: String,
     /// The user's key, of which the step's key has only a hash.
     pub label: Option<String>,
     /// True for a wait whose signal goes back to the buffer if it has no effect.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
+use super::collected::CollectedSignals;
 use super::scopes::Scopes;
 use super::signals::is_redelivery;
 use super::stored_notes;
@@ -84,6 +85,7 @@ pub struct LedgerFold {
     by_dispatch: HashMap<Seq, usize>,
     pub(super) undos: BTreeMap<Key, Undo>,
     pub(super) signals: BTreeMap<Seq, Signal>,
+    pub(super) collected: CollectedSignals,
     pub(super) scopes: Scopes,
     /// The end handlers that were started after a failure, a cancel or a timeout.
     pub(super) failure_handlers: Vec<Key>,
@@ -114,6 +116,7 @@ impl LedgerFold {
             event => self.apply_to_request(event),
         }
         self.apply_to_run(&recorded.event);
+        self.collected.apply(&recorded.event, recorded.seq);
         self.scopes.apply(&recorded.event, recorded.seq, recorded.timestamp_ms);
     }
 

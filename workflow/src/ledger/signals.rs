@@ -17,7 +17,12 @@ impl LedgerFold {
     pub(super) fn add_signals(&self, ledger: &mut Ledger) {
         for (&seq, signal) in &self.signals {
             let stop = signal.receiver.as_deref().and_then(|receiver| self.stop_around(receiver));
+            let is_stopped = |scope: &str| self.scopes.stop_of(scope).is_some();
+            let is_collected = stop.is_some()
+                && signal.receiver.as_ref().is_some_and(|wait| self.collected.contains(wait, is_stopped));
+            let stop = stop.filter(|_| !is_collected);
             let state = match &signal.receiver {
+                _ if is_collected => SignalState::Handled,
                 None if self.status == RunStatus::Continued => continue,
                 None => SignalState::Buffered,
                 Some(_) if stop.is_some() => SignalState::Dropped,

@@ -3,6 +3,7 @@
 use super::*;
 use crate::command::update_function::EntryDetails;
 use crate::event::Seq;
+use crate::ledger::LedgerFold;
 
 const WAIT: &str = r#"{"kind":"await","target":"go"}"#;
 const SCOPE: &str = r#"{"kind":"scope"}"#;
@@ -103,4 +104,20 @@ fn redrive_does_not_continue_a_scope_that_has_returned_its_signal() {
     run.update(FunctionEntry::Rethrow("main".into(), "main.pay@1".into())).redrive(RedriveAction::Retry);
     assert_eq!([run.status("main.pay@1"), run.status("main.a@1")], [Status::Scheduled, Status::Failed]);
     assert_eq!(run.buffer(), ["1"]);
+}
+
+#[test]
+fn signal_that_a_stopped_block_has_collected_is_an_item_only_if_it_began_work() {
+    let collecting = r#"{"kind":"await","target":"go","excerpt":"collected"}"#;
+    for (spec, has_begun_work, items) in [(collecting, false, 0), (collecting, true, 1), (WAIT, false, 1)] {
+        let mut run = activated();
+        run.add("main.a@1", SCOPE).add("main.a@1.w@1", spec).signal("go", "1");
+        if has_begun_work {
+            run.add("main.a@1.pay@1", TASK);
+        }
+        run.update_after(0, FunctionEntry::Cancel("main.a@1".into())).add("main.next@1", TASK);
+        let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
+        let dropped = ledger.open_items().filter(|item| item.signal.is_some());
+        assert_eq!(dropped.count(), items, "{spec} {has_begun_work}");
+    }
 }
