@@ -49,6 +49,7 @@ mod validate;
 
 pub(crate) use budget::Limits;
 pub(crate) use compile_budget::CompileBudget;
+pub(crate) use dialect::ignored_keywords;
 pub(crate) use shape::Shape;
 
 /// Maximum faults reported for one value.
@@ -191,6 +192,11 @@ impl Contract {
             Nullable::Ignored => validate(self),
             Nullable::AllowsNull => validate(&self.with_rules(1)).or_else(|_| validate(self)),
         }
+    }
+
+    /// True if a reference is relative to a base URI, which releases before 0.10.0 refuse.
+    pub(crate) fn has_relative_reference(&self) -> bool {
+        references::References::of(&self.inner.schema).first_relative().is_some()
     }
 
     /// A feature of the schema that releases before 0.9.0 refuse.

@@ -66,6 +66,7 @@ pub mod failpoint;
 mod footprint;
 mod forecast;
 mod function;
+mod input_mistakes;
 #[doc(hidden)]
 pub mod internal;
 pub mod key;

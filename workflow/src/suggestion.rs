@@ -7,7 +7,7 @@ const EDITS_MAX: usize = 3;
 const CANDIDATES_MAX: usize = 2_000;
 
 /// The closest name in `known`, if `written` looks like a misspelling of it.
-pub(crate) fn nearest<'a>(written: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+pub fn nearest<'a>(written: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     // Make no suggestion for a name longer than any valid name.
     if written.len() > 128 {
         return None;

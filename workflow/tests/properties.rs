@@ -114,7 +114,11 @@ fn run_until_covered(
 fn seeds(failed_once: &[u64], usual: u64) -> Vec<u64> {
     match number("ORBIT_PROPERTY_SEED") {
         Some(seed) => vec![seed],
-        None => failed_once.iter().copied().chain(0..number("ORBIT_PROPERTY_RUNS").unwrap_or(usual)).collect(),
+        None => {
+            let first = number("PROPTEST_RNG_SEED").unwrap_or(1).saturating_sub(1);
+            let runs = number("ORBIT_PROPERTY_RUNS").unwrap_or(usual);
+            failed_once.iter().copied().chain(first..first + runs).collect()
+        }
     }
 }
 

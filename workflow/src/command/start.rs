@@ -113,7 +113,7 @@ impl Start {
         if facts.definition.attributes.is_empty() {
             return Attributes::default();
         }
-        attributes(&self.scope(facts, input, at_ms), input)
+        attributes(&self.scope(facts, input, at_ms), input, facts.rules)
     }
 
     fn scope<'a>(&'a self, facts: &Facts<'a>, input: &Payload, at_ms: Option<u64>) -> StartScope<'a> {
@@ -221,7 +221,7 @@ impl StartRun {
         let definition = context.run.definition.clone();
         let input = accept_input(&definition, self.rules, self.start.input.clone()).map_err(Refusal::InvalidInput)?;
         let facts = context.run.facts(context.now_ms);
-        let (attributes, mut faults) = self.start.attributes(&facts, &input, at_ms);
+        let (attributes, mut faults) = self.start.attributes(&Facts { rules: self.rules, ..facts }, &input, at_ms);
         faults.extend(self.apply_dispatch_order(&facts, &input));
         if !faults.is_empty() {
             return Err(Refusal::InvalidInput(faults));

@@ -13,13 +13,11 @@ use super::compile_budget::Patterns;
 use super::constants::Constants;
 use super::graph::{ANYTHING, Graph, Keyword, NOTHING, NodeId, Properties, Reach};
 use super::pattern::SchemaPattern;
+use super::references::References;
 use super::{ContractFault, Formats, dialect, short};
 use crate::footprint::Footprint;
 use crate::value::estimated_bytes;
 use crate::value::pointer::join;
-
-/// The base URI of a schema without `$id`.
-const DEFAULT_BASE: &str = "json-schema:///";
 
 /// Estimated memory of a node, and of a validator without the values of its keywords.
 const NODE_BYTES: usize = 128;
@@ -31,7 +29,7 @@ pub(super) fn compile(schema: &Json, formats: Formats, patterns: &mut Patterns<'
     let unresolved = |error: referencing::Error| ContractFault::new("", error.to_string());
     let draft = dialect::of(schema).unwrap_or(Draft::Draft202012);
     let resource = draft.create_resource_ref(schema);
-    let base = resource.id().unwrap_or(DEFAULT_BASE);
+    let base = resource.id().unwrap_or_else(|| References::of(schema).implied_base());
     // Keep the registry's default retriever, which never fetches external schemas.
     let registry = Registry::new().draft(draft).add(base, resource);
     let registry = registry.and_then(referencing::RegistryBuilder::prepare).map_err(unresolved)?;

@@ -24,6 +24,31 @@ pub(super) fn is_only_reference(draft: Draft, part: &Json) -> bool {
     matches!(draft, Draft::Draft4 | Draft::Draft6 | Draft::Draft7) && part.get("$ref").is_some()
 }
 
+/// The pointer of each constraint that an older draft ignores, with a message.
+pub(crate) fn ignored_keywords(root: &Json) -> Vec<(String, String)> {
+    let Some(draft) = of(root).filter(|draft| *draft != Draft::Draft202012) else { return Vec::new() };
+    let is_constraint = |keyword: &&String| {
+        let is_annotation = keyword.starts_with('$') || keyword.starts_with("content") || *keyword == "definitions";
+        !is_annotation && Draft::Draft202012.is_known_keyword(keyword)
+    };
+    let mut found = Vec::new();
+    super::schema::each(root, &mut |pointer, part| {
+        for keyword in part.as_object().into_iter().flat_map(serde_json::Map::keys).filter(is_constraint) {
+            let cause = match () {
+                // A workflow's input is closed with this keyword in every draft.
+                () if pointer.is_empty() && keyword == "unevaluatedProperties" => continue,
+                () if !draft.is_known_keyword(keyword) => "does not have it",
+                () if is_only_reference(draft, part) => "ignores keywords beside `$ref`",
+                () => continue,
+            };
+            let message =
+                format!("`{keyword}` has no effect, because the draft in `$schema` {cause}; use a newer draft");
+            found.push((format!("{pointer}/{keyword}"), message));
+        }
+    });
+    found
+}
+
 /// Advice to append to the error at `pointer`, if the value there belongs to an older draft.
 pub(super) fn hint(root: &Json, pointer: &str) -> &'static str {
     match (pointer.rsplit('/').next(), root.pointer(pointer)) {

@@ -106,13 +106,13 @@ fn part_faults(
         let Some(target) = part.get(keyword).and_then(Json::as_str) else { continue };
         let (resource, fragment) = target.split_once('#').unwrap_or((target, ""));
         let at = format!("{pointer}/{keyword}");
-        if !resource.is_empty() && !references.has_id(resource) {
+        if !resource.is_empty() && references.resource(part, resource).is_none() {
             found
                 .push(ContractFault::new(&at, format!("refers outside this schema, which is never fetched: {target}")));
         } else if resource.is_empty()
             && fragment.starts_with('/')
             && !references.has_ids()
-            && references.resolve(target).is_none()
+            && references.resolve(part, target).is_none()
         {
             found.push(ContractFault::new(&at, format!("refers to nothing: {target}")));
         }

@@ -66,7 +66,7 @@ pub(crate) fn next_attributes(facts: &Facts<'_>, input: &Payload) -> Attributes 
         parent_id: head.parent.as_ref().map(|parent| parent.execution_id.as_str()),
         definition: facts.definition,
     };
-    attributes(&scope, input)
+    attributes(&scope, input, facts.rules)
 }
 
 /// A run's first commit stores its input, and its attributes both as text and as JSON.
@@ -91,13 +91,13 @@ pub(crate) fn accept_input(definition: &Definition, rules: u32, input: Payload) 
 }
 
 /// Evaluates the searchable attributes. Those that are null or faulty are omitted.
-pub(crate) fn attributes(scope: &StartScope<'_>, input: &Payload) -> Attributes {
+pub(crate) fn attributes(scope: &StartScope<'_>, input: &Payload, rules: u32) -> Attributes {
     let mut values = BTreeMap::new();
     let mut faults = Vec::new();
     let host = Standalone::new(scope, Some(input));
     for (name, attribute) in &scope.definition.attributes {
         let value = attribute.value.evaluate_in(&host).map_err(|error| error.to_string());
-        match value.and_then(|value| with_digits(value, input)).and_then(|value| typed(attribute.kind, value)) {
+        match value.and_then(|value| with_digits(value, input)).and_then(|value| typed(attribute.kind, value, rules)) {
             Ok(Value::Null) => {}
             Ok(value) => drop(values.insert(name.clone(), value)),
             Err(message) => faults.push(ValueFault { path: format!("/attributes/{name}"), message }),
@@ -115,7 +115,8 @@ fn with_digits(value: Value, input: &Payload) -> Result<Value, String> {
     restore_digits(Payload::from(value), input).map(|restored| restored.value())
 }
 
-pub(crate) fn restore_digits(result: Payload, input: &Payload) -> Result<Payload, String> {
+/// Gives the large integers that `result` has copied from `input` their exact digits.
+pub fn restore_digits(result: Payload, input: &Payload) -> Result<Payload, String> {
     if !has_large_double(result.as_str()) {
         return Ok(result);
     }
@@ -124,7 +125,7 @@ pub(crate) fn restore_digits(result: Payload, input: &Payload) -> Result<Payload
     Digits::find(&results, &sources, Strings::Parsed).restore(&results[0])
 }
 
-fn typed(kind: AttributeKind, value: Value) -> Result<Value, String> {
+fn typed(kind: AttributeKind, value: Value, rules: u32) -> Result<Value, String> {
     let fits = match (kind, &value) {
         (_, Value::Null) => true,
         (AttributeKind::String, value) => value.as_str().is_some(),
@@ -133,5 +134,15 @@ fn typed(kind: AttributeKind, value: Value) -> Result<Value, String> {
         (AttributeKind::Boolean, value) => value.as_bool().is_some(),
         _ => false,
     };
-    if fits { Ok(value) } else { Err(format!("the attribute is {}, declared otherwise", value.kind())) }
+    let expected = match kind {
+        _ if fits => return Ok(value),
+        // Older rules keep their message, which a replay compares.
+        _ if rules < 3 => "",
+        AttributeKind::Time => ": a `time` is a whole number of ms since 1970; convert RFC 3339 text with timestamp(…)",
+        AttributeKind::String => ": a `string`; convert it with string(…)",
+        AttributeKind::Integer => ": an `integer`",
+        AttributeKind::Number => ": a `number`",
+        AttributeKind::Boolean => ": a `boolean`",
+    };
+    Err(format!("the attribute is {}, declared otherwise{expected}", value.kind()))
 }

@@ -8,9 +8,13 @@ use crate::definition::{Deadline, DurationSpec, Kind, OnExpiry, Step};
 use crate::event::working::{Event, StepSkipped};
 use crate::event::{CloseReason, SkipReason, TaskError};
 use crate::expression::Template;
+use crate::input_mistakes::seconds_mistake;
 use crate::key::{self, DEADLINE, Key, ROOT};
 use crate::state::{Status, Unit};
 use crate::value::{Payload, Value};
+
+/// A simulated run may start in 1970, where a small time is no mistake.
+const TWENTY_YEARS_MS: u64 = 20 * 365 * 86_400_000;
 
 /// Unwraps a result, or fails the unit with its error.
 macro_rules! or_fail {
@@ -248,7 +252,16 @@ impl Walk<'_> {
             };
             let fault = || TaskError::expression(format!("no time: {}", value.to_json()));
             let at = or_fail!(self, key, at.ok_or_else(fault));
-            return next(timer(key.clone(), u64::try_from(at).unwrap_or(0)));
+            let at_ms = u64::try_from(at).unwrap_or(0);
+            let is_long_past = at_ms + TWENTY_YEARS_MS < self.state.head.created_at_ms;
+            if let Some(mistake) = seconds_mistake("sleep_until", at_ms)
+                && self.rules >= 3
+                && is_long_past
+                && value.as_str().is_none()
+            {
+                return self.unit_fails(key, &TaskError::expression(mistake));
+            }
+            return next(timer(key.clone(), at_ms));
         }
         self.wake(key)
     }

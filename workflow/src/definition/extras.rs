@@ -35,6 +35,8 @@ pub struct DefinitionExtras {
     pub retains_open_items: bool,
     /// True if the keys of an execution derive from its input instead of its creation time.
     pub has_stable_keys: bool,
+    /// True if a schema has a reference that is relative to a base URI.
+    pub has_relative_references: bool,
     /// True if a step has `reply_to`.
     pub has_replies: bool,
     /// A feature of a schema that releases before 0.9.0 refuse.

@@ -21,9 +21,12 @@ impl Checker<'_> {
         };
         let corrected = self.recovery.and_then(Recovery::options).and_then(|options| options.input.as_ref());
         let input = corrected.or(self.old.input()).cloned().unwrap_or_default();
-        if let Some(mismatch) =
-            mismatch(&input, contract.with_rules(self.old.rules).accept_input(input.clone()), Defaults::Missing)
-        {
+        if let Some(mismatch) = mismatch(
+            contract,
+            &input,
+            contract.with_rules(self.old.rules).accept_input(input.clone()),
+            Defaults::Missing,
+        ) {
             self.found.refuse(format!("the input {mismatch}"));
         }
     }
@@ -38,7 +41,7 @@ impl Checker<'_> {
                 self.found.refuse(format!("a signal `{name}` is buffered, but would be awaited by key"));
             } else if let Some(contract) = changed(self.old.definition.signals.get(name), new)
                 && let Some(mismatch) =
-                    mismatch(payload, contract.with_rules(self.old.rules).accept(payload.clone()), defaults)
+                    mismatch(contract, payload, contract.with_rules(self.old.rules).accept(payload.clone()), defaults)
             {
                 self.found.refuse(format!("a buffered signal `{name}` {mismatch}"));
             }
@@ -48,8 +51,12 @@ impl Checker<'_> {
     /// `reader` is the id of the wait that has consumed the signal, or `None` for a handler.
     pub(super) fn check_consumed_signal(&mut self, reader: Option<&str>, name: &str, payload: &Payload) {
         if let Some(contract) = changed(self.old.definition.signals.get(name), self.new.definition.signals.get(name))
-            && let Some(mismatch) =
-                mismatch(payload, contract.with_rules(self.old.rules).accept(payload.clone()), Defaults::Missing)
+            && let Some(mismatch) = mismatch(
+                contract,
+                payload,
+                contract.with_rules(self.old.rules).accept(payload.clone()),
+                Defaults::Missing,
+            )
         {
             match reader {
                 Some(id) => self.found.refuse_step(id, &format!("has consumed a signal `{name}` that {mismatch}")),
@@ -84,8 +91,12 @@ impl Checker<'_> {
         let old = self.old.definition.tasks.get(&queue.task).and_then(|task| task.output.as_ref());
         let new = self.new.definition.tasks.get(name).and_then(|task| task.output.as_ref());
         if let Some(contract) = changed(old, new)
-            && let Some(mismatch) =
-                mismatch(output, contract.with_rules(self.old.rules).accept(output.clone()), Defaults::Missing)
+            && let Some(mismatch) = mismatch(
+                contract,
+                output,
+                contract.with_rules(self.old.rules).accept(output.clone()),
+                Defaults::Missing,
+            )
         {
             self.found.refuse_step(&step.id, &format!("has an output that {mismatch}"));
         }
@@ -113,10 +124,29 @@ fn changed<'c>(old: Option<&Contract>, new: Option<&'c Contract>) -> Option<&'c 
     new.filter(|new| old.is_none_or(|old| old.schema() != new.schema()))
 }
 
-fn mismatch(recorded: &Payload, accepted: Result<Payload, Vec<ValueFault>>, defaults: Defaults) -> Option<String> {
+/// A path without the keys that the schema does not name. Those are users' data, which not every caller may see.
+fn without_map_keys(path: &str, contract: &Contract, payload: &Payload) -> String {
+    let schema = contract.schema().to_string();
+    let value: serde_json::Value = serde_json::from_str(payload.as_str()).unwrap_or_default();
+    let shown = path.match_indices('/').zip(path.split('/').skip(1)).map(|((at, _), segment)| {
+        let name = serde_json::Value::from(segment.replace("~1", "/").replace("~0", "~"));
+        let is_index = value.pointer(&path[..at]).is_some_and(serde_json::Value::is_array);
+        format!("/{}", if is_index || schema.contains(&name.to_string()) { segment } else { "*" })
+    });
+    shown.collect()
+}
+
+fn mismatch(
+    contract: &Contract,
+    recorded: &Payload,
+    accepted: Result<Payload, Vec<ValueFault>>,
+    defaults: Defaults,
+) -> Option<String> {
     match accepted {
         Err(faults) => Some(match faults.first().filter(|fault| !fault.path.is_empty()) {
-            Some(fault) => format!("does not match the new contract at {}", fault.path),
+            Some(fault) => {
+                format!("does not match the new contract at {}", without_map_keys(&fault.path, contract, recorded))
+            }
             None => "does not match the new contract".to_owned(),
         }),
         Ok(filled) if defaults == Defaults::Missing && filled.value() != recorded.value() => {

@@ -27,6 +27,7 @@ pub(super) fn read(document: &Map<String, Json>, definition: &Definition) -> Def
         next_version: steps.find_map(|step| step["continue_as_new"]["version"].as_str()).map(str::to_owned),
         has_default_on_failure: document.get("on_failure").and_then(Json::as_str) == Some("suspend"),
         newer_schema_feature: definition.contracts().find_map(Contract::newer_feature),
+        has_relative_references: definition.contracts().any(Contract::has_relative_reference),
         has_stable_keys: document.get("stable_keys") == Some(&Json::Bool(true)),
         retains_open_items: document.get("retain_open_items") == Some(&Json::Bool(true)),
         has_replies: false,

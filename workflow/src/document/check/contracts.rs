@@ -4,9 +4,12 @@ use serde_json::Value as Json;
 
 use super::Report;
 use super::schemas::{self, TYPES};
-use crate::contract::{Contract, Formats, PATTERNS_MAX};
+use crate::contract::{Contract, Formats, PATTERNS_MAX, ignored_keywords};
 use crate::document::marked::{Marked, Tree};
 use crate::value::pointer::join;
+
+/// Maximum notes about the ignored keywords of one schema.
+const IGNORED_KEYWORDS_MAX: usize = 100;
 
 pub(super) fn check(document: &Marked, report: &mut Report) {
     let mut patterns = 0;
@@ -40,6 +43,9 @@ pub(super) fn check(document: &Marked, report: &mut Report) {
 
 fn check_one(node: &Marked, json: &Json, path: &str, report: &mut Report) {
     schemas::check(node, path, report);
+    for (pointer, message) in ignored_keywords(json).into_iter().take(IGNORED_KEYWORDS_MAX) {
+        report.note(node.place_of(&pointer), &format!("{path}{pointer}"), message);
+    }
     let Err(faults) = Contract::compile_within(json, Formats::Ignored, &mut report.patterns.schemas) else { return };
     for fault in faults {
         let place = node.place_of(&fault.pointer);
