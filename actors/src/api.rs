@@ -303,7 +303,7 @@ pub struct Register {
     pub sdk: Option<String>,
     /// The task versions that the worker can run.
     pub contracts: Vec<TaskVersion>,
-    /// Number of tasks that the worker runs concurrently. The node ignores it.
+    /// Number of tasks that the worker runs concurrently, for the list of workers.
     pub slots: Option<u32>,
     /// The tokens of all tasks that the worker holds.
     pub tokens: Vec<String>,

@@ -29,7 +29,8 @@
 //!                   again; corrected items; reruns that release their origin; definitions with `retain_open_items`;
 //!                   batches that test their selection in the commit that acts, and that skip repeats;
 //!                   rules 3; the deadlines of children and signals; table 28, tombstones; definitions with
-//!                   `stable_keys`
+//!                   `stable_keys` or relative schema references; retained executions; batches that retain, or
+//!                   filter by `finished_until`; counts of cancelled runs
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -159,6 +160,12 @@ pub(crate) const LEDGER: u32 = 6;
 pub(crate) const DEADLINES: u32 = 6;
 /// The first format with `stable_keys` and tombstones.
 pub(crate) const TOMBSTONES: u32 = 6;
+/// The first format that retains single executions, and whose batches may filter by an upper bound of the end time.
+pub(crate) const RETAINED_EXECUTIONS: u32 = 6;
+/// The first format that counts cancelled runs in the activity of workflows.
+pub(crate) const CANCEL_COUNTS: u32 = 6;
+/// The first format whose schemas may have references that are relative to a base URI.
+pub(crate) const RELATIVE_REFERENCES: u32 = 6;
 
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.
@@ -268,7 +275,9 @@ pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8
     let functions = (!extras.functions.is_empty()).then_some(("`functions`", FUNCTIONS));
     let retention = extras.retains_open_items.then_some(("`retain_open_items`", LEDGER));
     let keys = extras.has_stable_keys.then_some(("`stable_keys`", TOMBSTONES));
-    let newest = keys.or(retention).or(functions).or(extras.has_replies.then_some(("`reply_to`", REPLIES)));
+    let references = extras.has_relative_references.then_some(("a relative `$ref`", RELATIVE_REFERENCES));
+    let newest =
+        keys.or(references).or(retention).or(functions).or(extras.has_replies.then_some(("`reply_to`", REPLIES)));
     let newest = newest.or(schema).or(dispatch_order).or(callbacks).or(next_version).or(on_failure).or(calendar);
     let newest = newest.or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));
     let Some((extension, needed)) = newest.filter(|(_, needed)| format < *needed) else {

@@ -39,7 +39,7 @@ fn of_length(id: String, max: usize) -> Result<String> {
         return Ok(id);
     }
     let message = format!("an execution id must have 1 to {max} characters of A-Z a-z 0-9 - _ . : and not only dots");
-    Err(Error::new(Code::InvalidExecutionId, message))
+    Err(Error::new(Code::InvalidExecutionId, message + &workflow::internal::invalid_character(&id)))
 }
 
 #[cfg(test)]

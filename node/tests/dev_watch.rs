@@ -83,3 +83,14 @@ fn missing_directory_is_refused() {
     let (_, error, code) = run(&mut node.command("dev", "--watch=nowhere"));
     assert!(code == 2 && error.contains("--watch needs a directory"), "{error}");
 }
+
+#[test]
+fn linked_folder_is_watched_even_if_it_links_back() {
+    let node = watching();
+    let linked = tempfile::tempdir().unwrap();
+    std::os::unix::fs::symlink(node.dir.path(), linked.path().join("back")).unwrap();
+    std::os::unix::fs::symlink(linked.path(), node.dir.path().join("shared")).unwrap();
+    std::fs::write(linked.path().join("d.yaml"), TOP.replace("top", "linked")).unwrap();
+    node.wait_for_log("deployed linked 1.0.0");
+    assert!(!node.log().contains("not deployed"), "{}", node.log());
+}

@@ -229,6 +229,7 @@ async fn migrations(fixture: &mut Fixture) {
         ("rerun", json!({"from_step": "s", "dry_run": true})),
         ("rerun", json!({"from_step": "s"})),
         ("settle", json!({"reason": "checked"})),
+        ("retain", json!({"for_ms": 0})),
     ] {
         let path = format!("/v1/executions/{{id}}/{action}");
         fixture.ask("POST", &path, &path.replace("{id}", "m"), Some(body)).await;

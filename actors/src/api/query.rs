@@ -51,6 +51,8 @@ pub struct Conditions {
     pub step: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_since_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub finished_until_ms: Option<u64>,
 }
 
 impl Conditions {

@@ -208,7 +208,9 @@ impl Chunk<'_> {
         if !is_unselected {
             return outcome;
         }
-        let was_applied = again && shows_effect(&self.router.shard(id), &self.command, id).await?;
+        // The deletion of a parent in the same batch removes its children too.
+        let may_be_applied = again || matches!(self.command, Command::DeleteFamily(_));
+        let was_applied = may_be_applied && shows_effect(&self.router.shard(id), &self.command, id).await?;
         Ok(if was_applied { Outcome::Accepted(BatchFindings::default()) } else { Outcome::Unselected })
     }
 
@@ -249,6 +251,7 @@ impl Chunk<'_> {
                 response.map(|response| (response.outcome == "refused").then_some(response))
             }
         };
+        let again = again || matches!(command, Command::DeleteFamily(_));
         match refusal {
             Err(error) if again && was_already_applied(shard, command, id, error.code).await? => {
                 // The preview was of the state after the action.
@@ -350,6 +353,7 @@ async fn command(router: &Router, batch: &str, action: Option<&Action>) -> Resul
         })),
         Action::Delete(delete) if delete.child_workflows.is_empty() => Request::Remove,
         Action::Delete(delete) => return Ok(Command::DeleteFamily(delete.child_workflows.clone())),
+        Action::Retain(retain) => Request::Retain(*retain),
         Action::RetryNow(_) => return Ok(Command::RetryNow),
         Action::Rerun(rerun) => return Ok(Command::Rerun { rerun: rerun.clone() }),
         Action::Migrate(target) => return migration(router, target, None).await,

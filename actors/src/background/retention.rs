@@ -50,6 +50,8 @@ const RESCAN_INTERVAL: Duration = Duration::from_secs(600);
 const COMMIT_LAG_MS: u64 = 5_000;
 /// Maximum time until a run that is kept for its open items is examined again.
 const RECHECK_MS: u64 = 3_600_000;
+/// The same for a retained execution.
+const RETAINED_RECHECK_MS: u64 = 86_400_000;
 /// Executions indexed at a time.
 const BACKFILL_CHUNK_SIZE: usize = 100;
 
@@ -159,6 +161,9 @@ async fn expire(shard: &Arc<Shard>, key: &Bytes, value: &Bytes) -> Result<Vec<Wr
     let subject = expiry::subject(key).ok_or_else(|| of_storage("an expiry key is corrupt"))?;
     let ExpiryRow { of_ms } = table::decode("expiry index", value).map_err(of_storage)?;
     match subject {
+        Subject::Run { ref id, .. } if let Some(again_ms) = next_check_of_retained(shard, id) => {
+            Ok(vec![expiry::hint(again_ms, &subject, of_ms)])
+        }
         Subject::Run { ref id, run } if waits_for_items(shard, id, run).await? => {
             let again_ms = shard.context.group.now_ms().saturating_add(shard.context.retention_ms.min(RECHECK_MS));
             Ok(vec![expiry::hint(again_ms, &subject, of_ms)])
@@ -187,6 +192,16 @@ async fn expire(shard: &Arc<Shard>, key: &Bytes, value: &Bytes) -> Result<Vec<Wr
         Subject::Subscriptions { prefix } => shard.withdraw_subscriptions(&prefix).await.map(|()| Vec::new()),
         Subject::Row { key } => Ok(vec![table::delete(key)]),
     }
+}
+
+/// If an operator has retained the execution, the time at which to look again. It may be released before its time.
+fn next_check_of_retained(shard: &Shard, id: &str) -> Option<u64> {
+    let group = &shard.context.group;
+    // After an error, the execution's actor reports it, and tests the time itself.
+    let until_ms = group.read(|reader| RunSnapshot::open(reader, id, None).ok()?.record().retained_until_ms);
+    let now_ms = group.now_ms();
+    let latest_ms = now_ms.saturating_add(shard.context.retention_ms.min(RETAINED_RECHECK_MS));
+    until_ms.filter(|until_ms| now_ms < *until_ms).map(|until_ms| until_ms.min(latest_ms))
 }
 
 /// True if the node or the document asks retention to wait, and removing this run would remove an open item.

@@ -126,12 +126,12 @@ fn cover(mut ranges: Vec<(u64, u64)>, indexes: RangeInclusive<u64>) -> Result<Ve
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::{Config, RngSeed};
+    use proptest::test_runner::Config;
 
     use super::*;
 
     proptest! {
-        #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+        #![proptest_config(Config { failure_persistence: None, ..Config::default() })]
 
         #[test]
         fn cover_finds_the_first_gap_or_covers_every_index(

@@ -249,7 +249,9 @@ fn update_cut_off(cluster: &Cluster, removed: bool) {
         ),
         (false, None) => None,
     };
-    cluster.router.dispatcher.set_cut_off(cut_off.is_some(), Instant::now());
+    let now = Instant::now();
+    cluster.router.dispatcher.set_cut_off(cut_off.is_some(), now);
+    cluster.router.dispatcher.rebalance(cluster.peers.health.live_peers(now).len() + 1, now);
     cluster.cut_off.send_if_modified(|known| {
         let changed = *known != cut_off;
         match &cut_off {

@@ -228,7 +228,8 @@ pub(crate) struct Entry<'j> {
 impl Drop for Entry<'_> {
     fn drop(&mut self) {
         if let Some((file, _)) = &self.journal.files {
-            let _ = file.write_all_at(&[0], self.offset);
+            // Overwrite the id too, because an erasure does not rewrite this file.
+            let _ = file.write_all_at(&[0; SLOT_BYTES][..self.id.len() + 3], self.offset);
         }
         let is_changed = {
             let mut state = self.journal.lock();

@@ -111,6 +111,11 @@ impl Definitions {
         Ok(self.index()?.workflows.get(name).cloned().unwrap_or_default())
     }
 
+    /// The versions of a workflow that this node has.
+    pub(crate) fn version_names(&self, name: &str) -> Result<Vec<String>> {
+        Ok(self.local_versions(name)?.values().map(|entry| entry.version.clone()).collect())
+    }
+
     /// Reads the record of an entry, and keeps its withdrawal time.
     pub(super) fn record_of(&self, entry: &IndexEntry) -> Result<DefinitionRecord> {
         let IndexEntry { name, version, withdrawn_at_ms, .. } = entry;

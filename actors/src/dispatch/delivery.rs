@@ -84,9 +84,12 @@ impl State {
         // Record the shard only if this node still leads it: leadership may have moved since the commit.
         let shard = self.shards.contains_key(&shard).then_some(shard);
         self.send_out(&reserved, shard, token.clone(), task, now);
-        match self.in_flight.get_mut(&token) {
-            Some(dispatch) => (dispatch.queue, dispatch.host) = (reserved.queue, reserved.host),
-            None => self.end_call(reserved.host),
+        let Some(dispatch) = self.in_flight.get_mut(&token) else { return self.end_call(reserved.host) };
+        dispatch.queue = reserved.queue;
+        dispatch.host = reserved.host;
+        if let Some(session) = self.sessions.get_mut(reserved.session).filter(|_| dispatch.counted_for.is_none()) {
+            dispatch.counted_for = Some(reserved.session);
+            session.own_dispatches += 1;
         }
     }
 
@@ -130,7 +133,8 @@ impl State {
                 (Phase::Sent(to.channel), Some(self.settings.receipt_timeout))
             }
         };
-        let dispatch = Dispatch { shard, sent_here: true, ..Dispatch::new(to.session, phase, now) };
+        let dispatch =
+            Dispatch { shard, sent_here: true, priority: to.priority, ..Dispatch::new(to.session, phase, now) };
         self.track(token, dispatch, wait);
     }
 

@@ -146,7 +146,11 @@ impl State {
     fn record_result(&mut self, token: &Token, result: TaskResult, now: Instant) -> Option<()> {
         let dispatch = self.in_flight.get_mut(token)?;
         // Taking the queue keeps a repeated result from extending the delay.
-        let (no, queue) = (dispatch.holder, dispatch.queue.take());
+        let queue = dispatch.queue.take();
+        let no = dispatch.holder;
+        if let Some(queue) = queue.and_then(|id| self.queues.get_mut(id)) {
+            queue.has_short_tasks = now < dispatch.sent_at + super::spread::LONG_TASK;
+        }
         let session = self.sessions.get_mut(no)?;
         session.results = session.results.at(now);
         session.results.current += ResultCounts { results: 1, failures: (result == TaskResult::Failure).into() };

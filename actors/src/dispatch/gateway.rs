@@ -183,6 +183,16 @@ impl Dispatcher {
         self.lock().workers(now, now_ms)
     }
 
+    /// For each worker, the slots that its sessions have declared. A node that has started since does not know them.
+    pub(crate) fn declared_slots(&self) -> BTreeMap<String, u64> {
+        let mut all = BTreeMap::new();
+        let state = self.lock();
+        for (session, slots) in state.sessions.all().filter_map(|it| Some((it, it.declared_slots?))) {
+            *all.entry(session.worker_id.to_string()).or_default() += u64::from(slots);
+        }
+        all
+    }
+
     /// True for a session that has listed its tokens since a restart, but has not registered again.
     pub(crate) fn lacks_contracts(&self, name: &str) -> bool {
         let state = self.lock();

@@ -43,6 +43,10 @@ pub(super) struct Dispatch {
     pub(super) queue: Option<QueueId>,
     /// The host of a built-in task.
     pub(super) host: Option<Host>,
+    /// `None` unless this node made or fetched the dispatch.
+    pub(super) priority: Option<u8>,
+    /// The session in whose `own_dispatches` it counts.
+    pub(super) counted_for: Option<SessionNo>,
 }
 
 impl Dispatch {
@@ -57,6 +61,8 @@ impl Dispatch {
             timer: None,
             queue: None,
             host: None,
+            priority: None,
+            counted_for: None,
         }
     }
 
@@ -111,6 +117,9 @@ impl State {
         }
         if let Some(session) = self.sessions.get_mut(dispatch.holder) {
             session.in_flight.remove(token);
+        }
+        if let Some(session) = dispatch.counted_for.and_then(|no| self.sessions.get_mut(no)) {
+            session.own_dispatches -= 1;
         }
         self.prune_session(dispatch.holder);
         if let Phase::Buffered(id) = dispatch.phase

@@ -20,6 +20,7 @@
 //!
 //! Reading order: [`window`] and [`queue`] (waiting tasks); [`session`] and [`request`] (workers); [`state`]
 //! (slots); [`serve`] and [`source`] (matching); [`hosts`], [`spread`] and [`failures`] (slots that pass over a task);
+//! [`urgency`] (slots that wait for a commit); [`rebalance`] (workers per node);
 //! [`in_flight`] (task ownership); [`delivery`] (sending tasks); [`registry`] (session lifecycle);
 //! [`flow_control`] (byte limits); [`peers`] (other nodes); [`matcher`], [`referrals`] and [`token_lists`] (large
 //! clusters); [`gateway`] (worker calls); [`slot`], [`poll`] and [`stream`] (handles for callers).
@@ -51,6 +52,7 @@ pub(crate) mod matcher;
 mod peers;
 mod poll;
 mod queue;
+mod rebalance;
 mod referrals;
 mod registry;
 mod request;
@@ -63,6 +65,7 @@ mod stall;
 mod state;
 mod stream;
 mod token_lists;
+mod urgency;
 mod window;
 
 #[cfg(test)]

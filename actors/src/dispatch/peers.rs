@@ -138,7 +138,7 @@ impl Dispatcher {
     /// leader `node`. Returns `None` if older tasks are waiting on a third node.
     pub(crate) fn lend_slot(&self, token: &Token, node: NodeId) -> Option<(Arc<str>, Slot)> {
         let (name, grant) = self.with(|state| {
-            let no = state.in_flight.get(token)?.holder;
+            let Dispatch { holder: no, priority, .. } = *state.in_flight.get(token)?;
             let session = state.sessions.get(no).filter(|session| session.idle > 0 && !session.is_built_in())?;
             let name = session.name.clone();
             let queues = session.queues.iter().filter_map(|task_queue| state.queues.queue(*task_queue));
@@ -146,7 +146,7 @@ impl Dispatcher {
             if peers.is_some_and(|(_, oldest_at)| oldest_at != node) {
                 return None;
             }
-            state.reserve(no).map(|grant| (name, grant))
+            state.reserve_for_peer(no, priority).map(|grant| (name, grant))
         })?;
         Some((name, Slot::new(self.clone(), grant)))
     }
@@ -237,7 +237,8 @@ impl Dispatcher {
             let no = match state.sessions.find(&name).filter(|no| state.is_registered(*no)) {
                 Some(no) => no,
                 // Register the session if it is unknown, or known only by its tokens: it needs contracts to get tasks.
-                None => state.register_only(Registration::try_from(request)?, now, || name)?.0,
+                // Its `slots` are the idle ones.
+                None => state.register_only(Register { slots: None, ..request }.try_into()?, now, || name)?.0,
             };
             state.set_home(no, from);
             state.update_last_seen(no, now);
@@ -429,7 +430,7 @@ impl State {
             if let Some(task_queue) = self.queues.get_mut(task_queue) {
                 task_queue.served(no);
             }
-            let Some(grant) = self.reserve(no) else { break };
+            let Some(grant) = self.reserve_for_peer(no, self.priority_on(node, task_queue)) else { break };
             fetched += 1;
             slots.entry(no).or_default().push(grant);
         }
@@ -441,8 +442,9 @@ impl State {
 
     /// Reserves one slot of a session for a task that waits on another node, and fetches that task.
     pub(super) fn serve_one_remote(&mut self, no: SessionNo, node: NodeId, queue: QueueId) {
+        let priority = self.priority_on(node, queue);
         self.record_fetch(node, queue);
-        if let Some(grant) = self.reserve(no) {
+        if let Some(grant) = self.reserve_for_peer(no, priority) {
             self.fetch(node, no, vec![grant]);
         }
     }

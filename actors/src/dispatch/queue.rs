@@ -43,6 +43,10 @@ pub(super) struct TaskQueue {
     pub(super) turns: BTreeMap<Option<NodeId>, u64>,
     pub(super) failing: FailingSessions,
     pub(super) spread: Option<Spread>,
+    /// The end of the last spread, if it left tasks.
+    pub(super) unfetched_at: Option<tokio::time::Instant>,
+    /// True if the last result came soon after its dispatch.
+    pub(super) has_short_tasks: bool,
 }
 
 /// The task that a queue dispatches next.

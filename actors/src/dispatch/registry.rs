@@ -47,7 +47,7 @@ impl State {
         now: Instant,
         new_session_id: impl FnOnce() -> String,
     ) -> Result<(SessionNo, Registered, Vec<String>)> {
-        let Registration { worker_id, runtime, sdk, contracts, tokens, session } = request;
+        let Registration { worker_id, runtime, sdk, slots, contracts, tokens, session } = request;
         // A session that belongs to another worker is neither resumed nor changed.
         let earlier = session.as_deref().and_then(|name| self.sessions.find(name));
         let own = |no: &SessionNo| self.sessions.get(*no).is_some_and(|session| *session.worker_id == *worker_id);
@@ -66,6 +66,7 @@ impl State {
         if let Some(session) = self.sessions.get_mut(no) {
             session.runtime = runtime;
             session.sdk = sdk;
+            session.declared_slots = slots;
         }
         self.serve_contracts(no, contracts);
         let cancel = match unlisted {

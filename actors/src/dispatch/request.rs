@@ -19,6 +19,7 @@ pub(super) struct Registration {
     pub(super) worker_id: String,
     pub(super) runtime: String,
     pub(super) sdk: Option<String>,
+    pub(super) slots: Option<u32>,
     /// Sorted and deduplicated. A built-in task has no contract, so its version is empty.
     pub(super) contracts: Vec<TaskVersion>,
     pub(super) tokens: Vec<ListedToken>,
@@ -29,7 +30,7 @@ impl TryFrom<Register> for Registration {
     type Error = Error;
 
     fn try_from(request: Register) -> Result<Self> {
-        let Register { worker_id, runtime, sdk, mut contracts, slots: _, tokens, worker_session_id } = request;
+        let Register { worker_id, runtime, sdk, mut contracts, slots, tokens, worker_session_id } = request;
         check_name("worker_id", &worker_id)?;
         if worker_id == BUILT_IN_WORKER {
             return Err(invalid(format!("worker_id: `{BUILT_IN_WORKER}` is reserved for the node; use another name")));
@@ -55,7 +56,7 @@ impl TryFrom<Register> for Registration {
         if let Some(session) = &session {
             check_name("worker_session_id", session)?;
         }
-        Ok(Self { worker_id, runtime, sdk, contracts, tokens: parse_tokens(&tokens)?, session })
+        Ok(Self { worker_id, runtime, sdk, slots, contracts, tokens: parse_tokens(&tokens)?, session })
     }
 }
 
@@ -67,6 +68,7 @@ impl Registration {
             worker_id: BUILT_IN_WORKER.to_owned(),
             runtime: BUILT_IN_WORKER.to_owned(),
             sdk: None,
+            slots: None,
             contracts: BUILT_IN_TASKS.iter().map(contract).collect(),
             tokens: parse_tokens(tokens)?,
             session: Some(session),

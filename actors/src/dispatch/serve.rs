@@ -85,6 +85,7 @@ impl State {
         if !self.is_open(id, order.lane) || self.queues.get(id)?.has_precedent(order, |lane| self.is_open(id, lane)) {
             return None;
         }
+        self.spread_long_task(id);
         let session = self.session_for(id, attempt)?;
         let grant = self.reserve(session)?;
         self.assign(&grant, session, id, order);
@@ -97,7 +98,9 @@ impl State {
         let host = self.is_built_in(id).then(|| host_of(order.lane));
         host.into_iter().for_each(|host| self.begin_call(session, host));
         if let Some(reserved) = self.reserved.get_mut(&grant.ticket) {
-            (reserved.queue, reserved.host) = (Some(id), host);
+            reserved.queue = Some(id);
+            reserved.host = host;
+            reserved.priority = Some(order.priority);
         }
         self.note_progress(id, session);
         let turn = self.next_id();

@@ -74,7 +74,13 @@ pub(super) struct Session {
     pub(super) has_timer: bool,
     /// Tokens that the session holds or is about to receive.
     pub(super) in_flight: HashSet<Arc<Token>>,
+    /// The number of those tasks that the shards of this node have dispatched.
+    pub(super) own_dispatches: usize,
     pub(super) results: RecentResults,
+    /// The number of slots in its registration.
+    pub(super) declared_slots: Option<u32>,
+    /// Time of the last drain notice that was sent to rebalance the workers.
+    pub(super) asked_to_move_at: Option<Instant>,
 }
 
 impl Session {
@@ -102,7 +108,10 @@ impl Session {
             reserved: 0,
             has_timer: false,
             in_flight: HashSet::new(),
+            own_dispatches: 0,
             results: RecentResults::new(seen),
+            declared_slots: None,
+            asked_to_move_at: None,
         }
     }
 

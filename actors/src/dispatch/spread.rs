@@ -2,6 +2,8 @@
 //!
 //! The idle slots of this node would take the whole burst before a peer has heard of it. So for a moment, each session
 //! gets only its share, and peers can fetch the rest. A queue with a backlog has no idle slots, and needs no shares.
+//!
+//! Single tasks are spread in the same way if they take long, because they would pile up on the workers of this node.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -18,6 +20,13 @@ use super::state::{State, Timer};
 pub(crate) const BURST_MIN: usize = 3;
 /// Time after which any slot may take the tasks that are left.
 const DURATION: Duration = Duration::from_millis(100);
+
+/// A task that runs for this long is worth a fetch by another node.
+pub(super) const LONG_TASK: Duration = Duration::from_secs(1);
+/// After no peer has fetched a long task, the next ones go to any slot for this long.
+const UNFETCHED_PAUSE: Duration = Duration::from_secs(5);
+/// With more sessions, long tasks are not spread, because each one examines all sessions.
+const SESSIONS_MAX: usize = 256;
 
 #[derive(Debug)]
 pub(super) struct Spread {
@@ -65,8 +74,32 @@ impl State {
         Some(())
     }
 
+    /// Keeps the next task from the sessions that have more tasks of this node than the average.
+    pub(super) fn spread_long_task(&mut self, id: QueueId) -> Option<()> {
+        let queue = self.queues.get(id).filter(|queue| !queue.has_short_tasks && queue.sessions > 1)?;
+        let now = Instant::now();
+        let is_idle = queue.is_empty() && queue.spread.as_ref().is_none_or(|spread| spread.left == 0);
+        let is_paused = queue.unfetched_at.is_some_and(|at| now < at + UNFETCHED_PAUSE);
+        if !is_idle || is_paused || self.peers.is_none() || self.sessions.len() > SESSIONS_MAX {
+            return None;
+        }
+        let serving = self.sessions.numbers(|session| session.queues.contains(&id));
+        let serving = Vec::from_iter(serving.into_iter().filter_map(|no| Some((no, self.sessions.get(no)?))));
+        serving.iter().find(|(_, session)| session.home.is_some() && session.channels.is_empty())?;
+        let taken: HashMap<_, _> = serving.iter().map(|(no, session)| (*no, session.own_dispatches)).collect();
+        let share = taken.values().sum::<usize>() / taken.len() + 1;
+        taken.values().find(|count| **count >= share)?;
+        let until = now + DURATION;
+        self.queues.get_mut(id)?.spread = Some(Spread { share, left: 1, taken, until });
+        self.schedule(until, Timer::Spread(id));
+        self.earlier_timer.notify_one();
+        Some(())
+    }
+
     pub(super) fn spread_due(&mut self, id: QueueId, now: Instant) {
-        if self.queues.get_mut(id).and_then(|queue| queue.spread.take_if(|spread| spread.until <= now)).is_some() {
+        let Some(queue) = self.queues.get_mut(id) else { return };
+        if let Some(spread) = queue.spread.take_if(|spread| spread.until <= now) {
+            queue.unfetched_at = (spread.left > 0).then_some(now);
             self.serve_queue(id);
         }
     }

@@ -13,6 +13,7 @@ use super::hosts::HostCalls;
 use super::in_flight::Dispatch;
 use super::peers::Demands;
 use super::queue::{QueueId, TaskQueues, WindowId};
+use super::rebalance::Rebalancing;
 use super::referrals::Matching;
 use super::session::{ChannelId, SessionNo, Sessions, WorkerChannel};
 use super::window::{self, Window};
@@ -43,6 +44,7 @@ pub(super) struct State {
     /// The windows whose rows are scheduled to be read again.
     pub(super) stale_windows: HashSet<(WindowId, Queue)>,
     pub(super) hosts: HostCalls,
+    pub(super) rebalancing: Rebalancing,
     /// The ids of the workers that an operator has drained. Their sessions serve no queue.
     pub(super) drained_workers: BTreeSet<String>,
     /// Changes when a queue loses its last session.
@@ -90,6 +92,8 @@ pub(super) struct Reservation {
     pub(super) queue: Option<QueueId>,
     /// The host of a built-in task.
     pub(super) host: Option<Host>,
+    /// The priority of the task, or of the tasks that the slot is expected to get from a peer.
+    pub(super) priority: Option<u8>,
 }
 
 /// A waiting unit that was offered a slot.
@@ -157,6 +161,7 @@ impl State {
             earlier_timer: Arc::default(),
             stale_windows: HashSet::new(),
             hosts: HostCalls::default(),
+            rebalancing: Rebalancing::default(),
             drained_workers: BTreeSet::new(),
             unserved: watch::Sender::new(()),
             draining: false,
@@ -274,8 +279,10 @@ impl State {
             session.idle_channels.remove(&id);
         }
         let grant = Grant { ticket, worker_id: session.worker_id.clone(), session: session.name.clone() };
-        self.reserved
-            .insert(ticket, Reservation { channel: id, bytes: 0, session: no, offered: None, queue: None, host: None });
+        self.reserved.insert(
+            ticket,
+            Reservation { channel: id, bytes: 0, session: no, offered: None, queue: None, host: None, priority: None },
+        );
         Some(grant)
     }
 

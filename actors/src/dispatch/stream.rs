@@ -21,7 +21,7 @@ pub struct Connection {
     /// Tokens that the worker listed but whose dispatch has ended, according to this dispatcher. A deposed leader
     /// misjudges its successor's tokens, so confirm leadership before calling [`stop`](Self::stop).
     pub(crate) dead: Vec<String>,
-    dispatcher: Dispatcher,
+    pub(super) dispatcher: Dispatcher,
     channel: ChannelId,
 }
 

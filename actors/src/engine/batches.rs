@@ -61,6 +61,7 @@ pub enum OnRepeat {
 #[allow(missing_docs)] // as in docs/api.md
 pub enum RecoveryAction {
     RetryNow,
+    Retain { for_ms: u64 },
     Rerun { from_step: String, version: Option<String> },
 }
 
@@ -108,6 +109,9 @@ impl EngineCore {
         if request.recovery.is_some() || request.query.conditions.has_newer() {
             self.router()?.formats.allows(format::BULK_RECOVERY)?;
         }
+        if request.query.conditions.finished_until_ms.is_some() {
+            self.router()?.formats.allows(format::RETAINED_EXECUTIONS)?;
+        }
         if request.on_repeat == OnRepeat::Skip {
             self.router()?.formats.allows(format::BATCH_CONDITIONS)?;
         }
@@ -126,7 +130,7 @@ impl EngineCore {
                 if request.predict { Some(Box::pin(self.predict_batch(&action, &ids)).await?) } else { None };
             let fitting = if request.list_ids { fitting_ids(&ids) } else { 0 };
             let execution_ids = ids.into_iter().take(fitting).collect();
-            return Ok(pb::StartBatchResponse { batch_id: None, total, at_least, execution_ids, prediction });
+            return Ok(pb::StartBatchResponse { total, at_least, execution_ids, prediction, ..Default::default() });
         }
         let id = self.store_batch(request, action, &ids, (total, at_least)).await?;
         Ok(pb::StartBatchResponse { batch_id: Some(id), total, at_least, ..Default::default() })
@@ -206,6 +210,7 @@ impl EngineCore {
     async fn stored_action(&self, request: &BatchRequest) -> Result<Action> {
         match request.recovery.clone() {
             None => batch::stored_action(request.action.clone(), self.stored_migration(request).await?),
+            Some(RecoveryAction::Retain { for_ms }) => self.retain_request(for_ms).map(Action::Retain),
             Some(RecoveryAction::RetryNow) => Ok(Action::RetryNow(BatchRetryNow {})),
             Some(RecoveryAction::Rerun { from_step, mut version }) => {
                 if let Some(version) = &mut version {

@@ -256,6 +256,23 @@ impl EngineCore {
         self.router()?.usage().await
     }
 
+    /// Keeps an execution for at least `for_ms` from now, or releases it with 0. Returns the time until which it stays.
+    pub async fn retain(&self, id: &str, for_ms: u64) -> Result<Option<u64>> {
+        let shard = self.shard(id)?;
+        shard.request(id, Request::Retain(self.retain_request(for_ms)?)).await?;
+        Ok(shard.run_record(id, None).await?.retained_until_ms)
+    }
+
+    pub(super) fn retain_request(&self, for_ms: u64) -> Result<orbit_wire::engine::Retain> {
+        const FOR_MS_MAX: u64 = 36_525 * 86_400_000;
+        let router = self.router()?;
+        router.formats.allows(format::RETAINED_EXECUTIONS)?;
+        if for_ms > FOR_MS_MAX {
+            return Err(Error::new(Code::InvalidRequest, "`for_ms` is a duration, and can be at most 100 years"));
+        }
+        Ok(orbit_wire::engine::Retain { until_ms: (for_ms > 0).then(|| router.definitions.meta().now_ms() + for_ms) })
+    }
+
     /// Requests that an execution stop and compensate.
     ///
     /// # Errors

@@ -45,6 +45,7 @@ mod definitions;
 mod deliveries;
 mod erasure;
 mod executions;
+mod filter_check;
 mod inspection;
 mod ledger;
 pub(crate) mod limits;

@@ -33,7 +33,11 @@ impl EngineCore {
                 .drained = true;
         }
         for (id, counts) in results {
-            all.entry(id).and_modify(|it| (it.recent_results, it.recent_failures) = (counts.results, counts.failures));
+            all.entry(id).and_modify(|it| {
+                it.recent_results = counts.results;
+                it.recent_failures = counts.failures;
+                it.slots = counts.slots;
+            });
         }
         Ok(all.into_values().collect())
     }

@@ -109,6 +109,7 @@ impl ExecutionActorState {
             None => return Ok(None),
         };
         (record.deadline, record.is_held_by_deadline) = (notes.deadline, notes.is_held_by_deadline);
+        record.retained_until_ms = notes.retained_until_ms;
         if is_changed {
             record.version = run.definition().version.to_string();
             record.definition_hash.clone_from(&run.definition().hash);

@@ -109,6 +109,7 @@ impl ExecutionActorState {
             Request::Rerun(rerun) => self.rerun(*rerun, commit).map(Response::Started),
             Request::SetSuccessor(request) => self.set_successor(*request, commit).map(done),
             Request::CloseItems(request) => self.close_items(*request, commit).map(done),
+            Request::Retain(request) => self.retain(request).map(done),
             Request::Remove => self.remove(commit, &Removal::Execution).map(Response::Removed),
             Request::Messages(batch) => self.receive_batch(*batch, commit).map(done),
             Request::Requeue { token, reason } => {

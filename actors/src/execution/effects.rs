@@ -58,7 +58,8 @@ impl ExecutionActorState {
             }
         }
         for measurements in effects.measurements {
-            if let Some((workflow, counts)) = measurements.activity() {
+            if let Some((workflow, mut counts)) = measurements.activity() {
+                counts.cancelled *= u64::from(self.context.formats.current() >= crate::format::CANCEL_COUNTS);
                 self.context.activity.add(workflow, self.context.group.now_ms(), &counts);
             }
             self.context.telemetry.metrics.record(measurements);

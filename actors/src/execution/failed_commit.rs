@@ -47,7 +47,7 @@ impl Obligation {
         };
         match request {
             Request::Start(_) | Request::Rerun(_) | Request::SetSuccessor(_) => Self::None,
-            Request::Cancel { .. } | Request::Pause | Request::CloseItems(_) => Self::None,
+            Request::Cancel { .. } | Request::Pause | Request::CloseItems(_) | Request::Retain(_) => Self::None,
             Request::Remove | Request::TaskHeartbeat { .. } | Request::SignalByKey(_) | Request::DeleteSignals(_) => {
                 Self::None
             }

@@ -54,6 +54,7 @@ pub(crate) struct RunNotes {
     pub(crate) deadline: Option<engine::Deadline>,
     pub(crate) is_held_by_deadline: bool,
     pub(crate) has_stable_keys: bool,
+    pub(crate) retained_until_ms: Option<u64>,
     /// True if the next commit must write the record.
     pub(crate) is_changed: bool,
 }
@@ -192,6 +193,7 @@ impl LoadedRun {
                 deadline: record.deadline,
                 is_held_by_deadline: record.is_held_by_deadline,
                 has_stable_keys: record.has_stable_keys,
+                retained_until_ms: record.retained_until_ms,
                 is_changed: false,
             },
             waiting_claims: 0,

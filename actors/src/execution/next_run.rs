@@ -31,6 +31,7 @@ impl ExecutionActorState {
         let next = Run::new(definition, &*self.id).with_key_seed(loaded.run.key_seed());
         let next = next.with_retired_keys(loaded.run.retired_keys().clone());
         (notes.deadline, notes.has_stable_keys) = (loaded.notes.deadline, loaded.notes.has_stable_keys);
+        notes.retained_until_ms = loaded.notes.retained_until_ms;
         let expected = ExpectedPosition::At { run: state.head.run, seq: state.head.seq };
         let number = state.head.run + 1;
         if let Err(error) = self.close_run(commit).and_then(|()| self.load_attributes()) {

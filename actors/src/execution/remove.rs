@@ -9,7 +9,7 @@ use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
-use orbit_wire::engine::RunRecord;
+use orbit_wire::engine::{Retain, RunRecord};
 use orbit_wire::store::{KeyRange as RangeOf, write};
 use workflow::internal::is_carrying_signals;
 
@@ -37,8 +37,17 @@ pub(super) enum Removal {
 }
 
 impl ExecutionActorState {
+    /// A request only extends the time, so that a batch cannot shorten the hold for an audit by mistake.
+    pub(super) fn retain(&mut self, request: Retain) -> Result<()> {
+        let notes = &mut self.loaded.as_mut().ok_or_else(|| not_found(&self.id))?.notes;
+        notes.retained_until_ms = request.until_ms.and(request.until_ms.max(notes.retained_until_ms));
+        notes.is_changed = true;
+        Ok(())
+    }
+
     /// Removes the execution or one run. Returns true if anything was removed.
     pub(super) fn remove(&mut self, commit: &mut CommitBatch, what: &Removal) -> Result<bool> {
+        let now_ms = self.context.group.now_ms();
         let Some(loaded) = self.load()? else {
             return if *what == Removal::Execution { Err(not_found(&self.id)) } else { Ok(false) };
         };
@@ -46,6 +55,11 @@ impl ExecutionActorState {
         let is_over = state.is_over() && !loaded.unfinished;
         let ended_at_ms = state.head.updated_at_ms;
         let is_all = match what {
+            _ if loaded.notes.retained_until_ms > Some(now_ms) => {
+                let message =
+                    format!("execution {0} is retained; release it first: orbit retain {0} --release", self.id);
+                return Err(Error::new(Code::InvalidRequest, message));
+            }
             _ if state.is_over() && state.head.force && loaded.unfinished => {
                 return Err(Error::new(Code::Overloaded, "the execution is still stopping its work; retry later"));
             }

@@ -156,6 +156,8 @@ pub(crate) enum Request {
     SetSuccessor(Box<orbit_wire::node::SetSuccessor>),
     /// Closes items of a ledger.
     CloseItems(Box<orbit_wire::node::CloseItems>),
+    /// Keeps the execution past its retention, or releases it.
+    Retain(orbit_wire::engine::Retain),
     /// Deletes a finished execution.
     Remove,
     /// Delivers messages from other executions.
@@ -192,7 +194,7 @@ impl Request {
                 TaskOutcome::Success(output) => output.len(),
                 TaskOutcome::Failure { error, .. } => optional(&error.details),
             },
-            Self::CreateCompletionToken(_) | Self::Defer(_) | Self::SetSuccessor(_) => 0,
+            Self::CreateCompletionToken(_) | Self::Defer(_) | Self::SetSuccessor(_) | Self::Retain(_) => 0,
             Self::Complete { output, .. } => output.len(),
             Self::Fail { error: TaskError { details: payload, .. }, .. } | Self::Redrive { output: payload, .. } => {
                 optional(payload)
@@ -212,6 +214,7 @@ impl Request {
             Self::Cancel { .. } | Self::Pause | Self::Resume | Self::Messages(_) | Self::Requeue { .. } => true,
             Self::CreateCompletionToken(_) | Self::Defer(_) | Self::Callback(_) | Self::SetSuccessor(_) => true,
             Self::CloseItems(request) => request.signal.is_none(),
+            Self::Retain(request) => request.until_ms.is_some(),
             Self::SignalByKey(signal) => signal.dedup_id.is_some(),
             Self::Signal(signal) => signal.dedup_id.is_some() && signal.start.is_none(),
             Self::Start(_) | Self::Rerun(_) | Self::Redrive { .. } | Self::Remove => false,

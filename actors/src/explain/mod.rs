@@ -129,6 +129,11 @@ impl<'a> Inspector<'a> {
             internal_error: self.set_aside_reason().map(internal),
             annotations: annotations::public(self.run.record()),
             next_version: self.run.record().next_version.clone().filter(|_| !self.is_over()),
+            retained_until_ms: self
+                .run
+                .record()
+                .retained_until_ms
+                .filter(|until_ms| *until_ms > self.cluster.now_ms && self.summary.run == self.run.latest_run),
             superseded_by: self.run.record().successor.as_ref().map(|next| next.execution_id.clone()),
             uncertain_effects_omitted: uncertain.len().saturating_sub(UNCERTAIN_MAX) as u64,
             uncertain_effects: uncertain.into_iter().take(UNCERTAIN_MAX).collect(),

@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use orbit_wire::engine::{Capacity, LimitKey, LimitRecord, WhenFull};
 use sha2::{Digest, Sha256};
 use workflow::decide::StartScope;
+use workflow::internal::restore_digits;
 use workflow::internal::working::Run;
 use workflow::value::{Payload, Value};
 
@@ -85,17 +86,24 @@ impl Limit {
         match crate::expression_cache::compiled(text)?.evaluate(&scope) {
             Err(error) => Err(error.message.chars().take(KEY_ERROR_CHARS_MAX).collect()),
             Ok(Value::Null) => Err("the key is null".to_owned()),
-            Ok(value) => Ok(value.as_str().map_or_else(|| value.to_json(), str::to_owned)),
+            Ok(value) => {
+                // Integers beyond 2^63 are evaluated as doubles, so neighbours would share a key.
+                let rounded = Payload::from(value);
+                let key = input.map_or(Ok(rounded.clone()), |input| restore_digits(rounded, input))?;
+                Ok(key.value().as_str().unwrap_or(key.as_str()).to_owned())
+            }
         }
     }
 
     /// The sort key for the order in which permits are acquired. Narrow limits come first, so that work waiting for its
-    /// own key holds no permit that work with other keys needs. The relative order of two limits never changes, which
+    /// own workflows or key holds no permit that others need.
+    /// The relative order of two limits never changes, which
     /// rules out deadlocks. A debounce precedes all others, because it must see each execution as it arrives.
     fn order(&self) -> impl Ord + '_ {
         let record = &self.record;
         let breadth = |pattern: Option<&String>| Some(Reverse(pattern?.strip_suffix('*')?.len()));
-        let team = (record.within.is_none(), breadth(record.within.as_ref()));
+        let workflows = record.workflow.as_ref().or(record.within.as_ref());
+        let team = (workflows.is_none(), breadth(workflows));
         let target = breadth(record.task.as_ref().or(record.workflow.as_ref()));
         (record.quiet_period_ms.is_none(), team, record.key.is_none(), target, &self.name)
     }

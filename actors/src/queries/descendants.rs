@@ -38,6 +38,8 @@ struct Relative {
     created_at_ms: u64,
     workflow: String,
     is_finished: bool,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    retained_until_ms: Option<u64>,
     /// The parent's id and creation time.
     parent: Option<(String, u64)>,
 }
@@ -62,6 +64,12 @@ impl Router {
         let foreign = all().filter(|one| !patterns.iter().any(|pattern| matches_pattern(pattern, &one.workflow)));
         refuse(Code::Forbidden, "the caller may not delete these children", foreign)?;
         refuse(Code::ExecutionRunning, "these executions have not finished", all().filter(|one| !one.is_finished))?;
+        let now_ms = Some(self.shard(id).now_ms());
+        refuse(
+            Code::InvalidRequest,
+            "these executions are retained",
+            all().filter(|one| one.retained_until_ms > now_ms),
+        )?;
         let delete = |child: Relative| async move {
             match self.shard(&child.id).request(&child.id, Request::Remove).await {
                 Err(error) if error.code != Code::NotFound => Err(error),
@@ -175,6 +183,7 @@ fn relative(reader: &Reader<'_>, id: &str) -> Result<Relative> {
         id: id.to_owned(),
         created_at_ms: head.first_created_at_ms,
         is_finished: !matches!(summary.status, "RUNNING" | "PAUSED" | "CONTINUED"),
+        retained_until_ms: run.record().retained_until_ms,
         workflow: summary.workflow,
         parent: head.parent.as_ref().map(|parent| (parent.execution_id.clone(), parent.created_at_ms)),
     })

@@ -66,7 +66,7 @@ impl Totals {
         let named = self.workflows.into_iter().map(|(workflow, usage)| WorkflowUsage { workflow, ..usage });
         let mut workflows: Vec<_> = named.collect();
         workflows.sort_by_key(|usage| Reverse(usage.stored_bytes));
-        Usage { workflows, at_least: self.at_least }
+        Usage { workflows, at_least: self.at_least, ..Default::default() }
     }
 }
 

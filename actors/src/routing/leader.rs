@@ -16,6 +16,7 @@ use crate::context::Attempt;
 use crate::definitions::Definitions;
 use crate::error::{Code, Error, Result};
 use crate::execution::outbox::MessageBatch;
+use crate::execution::request::FreeSlots;
 use crate::execution::{Envelope, Input, Request, Response};
 use crate::failure::{is_transient, not_leader, outcome_unknown};
 use crate::peer::encode_fault;
@@ -135,6 +136,9 @@ impl LocalReplica {
         if let Request::Messages(batch) = request {
             return Box::pin(self.receive(id, batch)).await;
         }
+        let mut withheld = None;
+        let offer =
+            |free: &FreeSlots| self.router.dispatcher.open_remote_poll(&free.session, free.slots, Instant::now()).ok();
         match &request {
             Request::UpdateFunction(update) if update.request.wait_ms > 0 => {
                 return Box::pin(self.wait_for_progress(Arc::clone(update))).await;
@@ -147,13 +151,19 @@ impl LocalReplica {
             }
             // Offer the worker's free slots before handling its result, so that the next dispatch shares the commit. An
             // unknown session gets no tasks.
-            Request::Complete { free: Some(free), .. } | Request::Fail { free: Some(free), .. } => {
-                poll = self.router.dispatcher.open_remote_poll(&free.session, free.slots, Instant::now()).ok();
+            Request::Complete { token, free: Some(free), .. } | Request::Fail { token, free: Some(free), .. } => {
+                match self.router.dispatcher.outranks_backlog(token) {
+                    true => withheld = Some(free.clone()),
+                    false => poll = offer(free),
+                }
             }
             _ => {}
         }
         Ok(match self.local.submit(id, request).await? {
-            Response::Result(answer) => Response::Result(with_tasks(answer, poll.as_mut()).await),
+            Response::Result(answer) => {
+                let mut poll = poll.or_else(|| offer(&withheld?));
+                Response::Result(with_tasks(answer, poll.as_mut()).await)
+            }
             response => response,
         })
     }

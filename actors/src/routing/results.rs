@@ -37,8 +37,14 @@ impl Router {
                 Box::pin(self.forward_result(node, token, (session, slots), request)).await
             }
             _ => {
-                let mut poll = open_poll(&self.dispatcher, session.as_deref(), slots)?;
+                let offer = |slots| open_poll(&self.dispatcher, session.as_deref(), slots);
+                let is_urgent = slots > 0 && self.dispatcher.outranks_backlog(&token);
+                let mut poll = offer(if is_urgent { 0 } else { slots })?;
                 let answer = expect_result(shard.request(&id, request(token, None)).await?)?;
+                if is_urgent {
+                    // An error must not hide that the result is recorded.
+                    poll = offer(slots).unwrap_or_default();
+                }
                 Ok(with_tasks(answer, poll.as_mut()).await)
             }
         }

@@ -81,6 +81,7 @@ pub(crate) fn encode_request(id: &str, request: &Request) -> wire::Ask {
         Request::SetSuccessor(request) => What::SetSuccessor((**request).clone()),
         Request::CloseItems(request) => What::CloseItems((**request).clone()),
         Request::DeleteSignals(topic) => What::DeleteSignals(topic.clone()),
+        Request::Retain(request) => What::Retain(*request),
         Request::Remove => What::Remove(wire::Remove {}),
         Request::Messages(batch) => What::Messages(encode_messages(batch)),
         Request::Requeue { token, reason } => {
@@ -148,6 +149,7 @@ pub(crate) fn decode_request(what: wire::ask::What, id: &str, definitions: &impl
         What::SetSuccessor(request) => Request::SetSuccessor(Box::new(request)),
         What::CloseItems(request) => Request::CloseItems(Box::new(request)),
         What::DeleteSignals(topic) => Request::DeleteSignals(topic),
+        What::Retain(request) => Request::Retain(request),
         What::Remove(_) => Request::Remove,
         What::Messages(messages) => Request::Messages(Box::new(decode_messages(messages)?)),
         What::TakeBack(back) => Request::Requeue {

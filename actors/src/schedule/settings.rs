@@ -28,7 +28,8 @@ pub(crate) fn check_id(id: &str) -> Result<()> {
     if id.len() <= ID_MAX && is_id(id) {
         return Ok(());
     }
-    Err(invalid(format!("a schedule id must have 1 to {ID_MAX} characters of A-Z a-z 0-9 - _ . : and not only dots")))
+    let rule = format!("a schedule id must have 1 to {ID_MAX} characters of A-Z a-z 0-9 - _ . : and not only dots");
+    Err(invalid(rule + &workflow::internal::invalid_character(id)))
 }
 
 /// The valid settings and input that a request asks for.

@@ -48,9 +48,11 @@ pub(crate) fn policy_for(input: &Input) -> ReadOnlyPolicy {
             Request::Pause | Request::Resume | Request::Redrive { .. } | Request::SetSuccessor(_) => {
                 ReadOnlyPolicy::Reject
             }
-            Request::CloseItems(_) | Request::Migrate(_) | Request::Rerun(_) | Request::SignalByKey(_) => {
-                ReadOnlyPolicy::Reject
-            }
+            Request::Retain(_)
+            | Request::CloseItems(_)
+            | Request::Migrate(_)
+            | Request::Rerun(_)
+            | Request::SignalByKey(_) => ReadOnlyPolicy::Reject,
             Request::Complete { .. } | Request::Fail { .. } | Request::UpdateFunction(_) => ReadOnlyPolicy::Hold,
             Request::CreateCompletionToken(_) | Request::Defer(_) | Request::Callback(_) => ReadOnlyPolicy::Hold,
             Request::Messages(_) | Request::Requeue { .. } => ReadOnlyPolicy::Defer,

@@ -80,6 +80,7 @@ pub(crate) fn belongs_at(key: &[u8], row: &ActivityRow) -> bool {
 pub(crate) fn add(sum: &mut ActivityRow, more: &ActivityRow) {
     sum.started += more.started;
     sum.failed += more.failed;
+    sum.cancelled += more.cancelled;
     sum.failed_attempts += more.failed_attempts;
     for (duration_ms, count) in &more.durations {
         *sum.durations.entry(*duration_ms).or_default() += count;

@@ -219,6 +219,7 @@ fn action_word(action: Option<&Action>) -> &'static str {
         Some(Action::Migrate(_)) => "migrate",
         Some(Action::RetryNow(_)) => "retry_now",
         Some(Action::Rerun(_)) => "rerun",
+        Some(Action::Retain(_)) => "retain",
         None => "unknown",
     }
 }
@@ -273,8 +274,17 @@ pub(crate) fn stored_action(action: Option<BatchAction>, migrate: Option<BatchMi
 
 /// Converts a filter to its stored form, and restricts it to executions created no later than the batch.
 pub(crate) fn stored_filter(query: &ExecutionQuery, created_at_ms: u64) -> BatchFilter {
-    let Conditions { problem, error_code, parent, id_prefix, without_attention, comparisons, step, finished_since_ms } =
-        query.conditions.clone();
+    let Conditions {
+        problem,
+        error_code,
+        parent,
+        id_prefix,
+        without_attention,
+        comparisons,
+        step,
+        finished_since_ms,
+        finished_until_ms,
+    } = query.conditions.clone();
     let filter = &query.filter;
     let until_ms = filter.until_ms.map_or(created_at_ms + 1, |until_ms| until_ms.min(created_at_ms + 1));
     BatchFilter {
@@ -293,6 +303,7 @@ pub(crate) fn stored_filter(query: &ExecutionQuery, created_at_ms: u64) -> Batch
         comparisons: comparisons.iter().map(Comparison::to_pair).collect_tree(),
         step,
         finished_since_ms,
+        finished_until_ms,
     }
 }
 
@@ -303,11 +314,20 @@ pub(crate) fn query(stored: BatchFilter) -> Result<ExecutionQuery> {
     let status = status.as_deref().and_then(parse_status);
     let known = |name: String| ProblemFilter::named(&name).ok_or_else(|| of_storage(format!("unknown problem {name}")));
     let problem = problem.map(known).transpose()?;
-    let BatchFilter { comparisons, step, finished_since_ms, .. } = stored;
+    let BatchFilter { comparisons, step, finished_since_ms, finished_until_ms, .. } = stored;
     let comparisons =
         comparisons.iter().map(|(key, operand)| Comparison::parse(key, operand)).collect::<Result<_>>()?;
-    let conditions =
-        Conditions { problem, error_code, parent, id_prefix, without_attention, comparisons, step, finished_since_ms };
+    let conditions = Conditions {
+        problem,
+        error_code,
+        parent,
+        id_prefix,
+        without_attention,
+        comparisons,
+        step,
+        finished_since_ms,
+        finished_until_ms,
+    };
     let filter =
         ListExecutions { status, workflow, version, since_ms, until_ms, attention, attributes, ..Default::default() };
     Ok(ExecutionQuery { conditions, ..filter.into() })

@@ -92,6 +92,7 @@ impl Measurements {
                     *row.durations.entry(rounded_ms(*ms)).or_default() += 1
                 }
                 Measurement::RunEnded { status: "failed" | "timed_out", .. } => row.failed += 1,
+                Measurement::RunEnded { status: "cancelled", .. } => row.cancelled += 1,
                 Measurement::Result { error_code: Some(_), .. } => row.failed_attempts += 1,
                 _ => {}
             }
@@ -136,7 +137,7 @@ impl Measurements {
             Event::StepCancelled(event) => values.extend(ended(&event.step, "cancelled")),
             Event::RetryScheduled(event) => values.push(Measurement::Retry { step: step_name(&event.step) }),
             event => {
-                let ms = since(state.head.created_at_ms);
+                let ms = since(state.head.started_at_ms.unwrap_or(state.head.created_at_ms));
                 values.extend(run_outcome(event).map(|status| Measurement::RunEnded { status, ms }));
             }
         }

@@ -182,22 +182,30 @@ impl WorkerDirectory {
         (sessions, unreachable)
     }
 
-    /// The recent results of each worker, on the shards of all nodes that respond.
-    pub(crate) async fn recent_results(&self) -> BTreeMap<String, ResultCounts> {
-        let mut all = self.dispatcher.recent_results(Instant::now());
+    /// The recent results of each worker on the shards of all nodes that respond, and its declared slots.
+    pub(crate) async fn recent_results(&self) -> BTreeMap<String, node::WorkerResults> {
         let responses = self.announce(self.for_all(&workers::What::CountResults(node::CountResults {}))).await;
-        for node::WorkerResults { worker_id, results, failures } in
-            responses.into_iter().filter_map(|(_, answer)| answer).flat_map(|answer| answer.results)
-        {
-            *all.entry(worker_id).or_default() += ResultCounts { results, failures };
+        let of_peers = responses.into_iter().filter_map(|(_, answer)| answer).flat_map(|answer| answer.results);
+        let mut all = BTreeMap::<_, node::WorkerResults>::new();
+        for one in self.local_results().into_iter().chain(of_peers) {
+            let sum = all.entry(one.worker_id).or_default();
+            sum.results += one.results;
+            sum.failures += one.failures;
+            sum.slots = sum.slots.max(one.slots);
         }
         all
     }
 
+    /// A worker may have two entries.
     pub(super) fn local_results(&self) -> Vec<node::WorkerResults> {
-        let encode =
-            |(worker_id, ResultCounts { results, failures })| node::WorkerResults { worker_id, results, failures };
-        self.dispatcher.recent_results(Instant::now()).into_iter().map(encode).collect()
+        let results = self.dispatcher.recent_results(Instant::now()).into_iter().map(|(worker_id, counts)| {
+            let ResultCounts { results, failures } = counts;
+            node::WorkerResults { worker_id, results, failures, slots: None }
+        });
+        let slots = self.dispatcher.declared_slots().into_iter();
+        let slots =
+            slots.map(|(worker_id, slots)| node::WorkerResults { worker_id, slots: Some(slots), ..Default::default() });
+        results.chain(slots).collect()
     }
 
     fn with_local_sessions(&self, responses: Responses) -> (Vec<Register>, Vec<u64>) {

@@ -1,7 +1,8 @@
 //! The choice among workers.
 
 use futures::future::join_all;
-use orbit_actors::api::Fail;
+use orbit_actors::api::{Complete, Delivery, Fail, Register, StartExecution, TaskVersion};
+use orbit_actors::engine::Connection;
 use orbit_actors::error::Code;
 use orbit_wire::api::{DrainWorkerRequest, LimitSettings, SetLimitRequest};
 
@@ -183,4 +184,84 @@ async fn drained_worker_finishes_its_task_and_gets_no_other_on_any_node() {
     run_tasks(&node, &restarted, 6).await;
     drop((node, other));
     cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn urgent_steps_run_in_a_row_beside_a_backlog() {
+    const CHAIN: &str = "name: chain\nversion: 1.0.0\ntasks: {work: {version: 1.0.0}}\nsteps: \
+        [{id: a, task: work}, {id: b, after: [a], task: work}, {id: c, after: [b], task: work}]";
+    for nodes in [1, 3] {
+        let cluster = cluster(nodes).await;
+        let node = cluster.node(1);
+        crate::support::deploy(node, CHAIN).await;
+        for n in 0..30 {
+            begin(node, StartExecution { priority: Some(5), ..start("job", &format!("bulk-{n}"), "{}") }).await;
+        }
+        let session = register(node, "w", &["work"]).await.worker_session_id;
+        for id in ["urgent-0", "urgent-1", "urgent-2", "urgent-3"] {
+            begin(node, StartExecution { priority: Some(1), ..start("chain", id, "{}") }).await;
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            let mut tasks = node.poll(&session, 1, Duration::from_secs(5)).await.unwrap();
+            for (step, free_slots) in [("a", 1), ("b", 1), ("c", 0)] {
+                let Task { token, execution_id, step_id, .. } = tasks.remove(0);
+                assert_eq!((execution_id.as_str(), step_id.as_str()), (id, step), "on {nodes} nodes");
+                let worker_session_id = Some(session.clone());
+                let result = Complete { token, output: Default::default(), worker_session_id, free_slots };
+                tasks = node.complete(result).await.unwrap().tasks.unwrap_or_default();
+            }
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_single_tasks_are_spread_by_worker_and_not_by_node() {
+    let cluster = cluster(3).await;
+    let mut streams = Vec::new();
+    for (number, node) in [1, 2, 3, 3, 3, 3].into_iter().enumerate() {
+        streams.push(open_stream(cluster.node(node), &format!("w{number}")).await);
+    }
+    tokio::time::sleep(Duration::from_secs(2)).await;
+    for n in 0..48 {
+        begin(cluster.node(1), start("job", &format!("job-{n}"), "{}")).await;
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    tokio::time::sleep(Duration::from_millis(200)).await;
+    let counts = Vec::from_iter(streams.iter().map(|stream| stream.deliveries.len()));
+    assert!(counts.iter().sum::<usize>() == 48 && counts.iter().all(|count| (5..=11).contains(count)), "{counts:?}");
+}
+
+async fn open_stream(node: &Node, id: &str) -> Connection {
+    let contracts = vec![TaskVersion { task_name: "work".into(), contract_version: "1.0.0".into() }];
+    let request = Register { worker_id: id.into(), contracts, slots: Some(100), ..Register::default() };
+    let stream = node.connect(request).await.unwrap();
+    stream.offer_slots(100);
+    stream
+}
+
+#[tokio::test(start_paused = true)]
+async fn workers_of_one_node_move_until_each_node_has_its_share() {
+    let cluster = cluster(3).await;
+    let mut workers = Vec::new();
+    for number in 0..6 {
+        workers.push((1, open_stream(cluster.node(1), &format!("w{number}")).await));
+    }
+    let mut moves = 0;
+    for _ in 0..300 {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        for (number, (node, stream)) in workers.iter_mut().enumerate() {
+            let session = stream.session.worker_session_id.clone();
+            cluster.node(*node).heartbeat(&session, Some(&[])).await.unwrap();
+            if stream.deliveries.try_recv() == Ok(Delivery::Drain) {
+                *node = *node % 3 + 1;
+                let contracts = vec![TaskVersion { task_name: "work".into(), contract_version: "1.0.0".into() }];
+                let worker_id = format!("w{number}");
+                let request =
+                    Register { worker_id, contracts, worker_session_id: Some(session), ..Register::default() };
+                *stream = cluster.node(*node).connect(request).await.unwrap();
+                moves += 1;
+            }
+        }
+    }
+    let on = |node| workers.iter().filter(|(at, _)| *at == node).count();
+    assert_eq!(([1, 2, 3].map(on), moves), ([2, 2, 2], 6));
 }

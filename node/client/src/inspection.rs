@@ -25,6 +25,7 @@ pub struct RunNotes {
     pub annotations: Vec<Annotation>,
     pub next_version: Option<String>,
     pub superseded_by: Option<String>,
+    pub retained_until_ms: Option<u64>,
     pub uncertain_effects: Vec<String>,
     pub uncertain_effects_omitted: u64,
     limit: Option<LimitWait>,

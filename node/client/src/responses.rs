@@ -263,6 +263,7 @@ pub struct Worker {
     pub recent_results: u64,
     #[serde(default)]
     pub recent_failures: u64,
+    pub slots: Option<u64>,
     #[serde(default)]
     pub drained: bool,
 }

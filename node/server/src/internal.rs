@@ -78,6 +78,7 @@ pub fn routers(
         counters,
         grpc_health,
         webhook_base_url: None,
+        data_dir: None,
     });
     let (http, grpc) = service.routers(Names::new(vec![name.to_owned()]), Arc::default());
     (hooks::mount(http, &service), grpc)

@@ -79,6 +79,8 @@ pub(crate) enum Error {
     InvalidSchedule { location: String, why: String },
     #[error("INVALID_LIMIT: {location}: {why}; nothing was applied")]
     InvalidLimit { location: String, why: String },
+    #[error("INVALID_WEBHOOK: {location}: {why}; nothing was applied")]
+    InvalidWebhook { location: String, why: String },
     #[error("NO_DOCUMENT: only test case files were given, which are for `orbit test`; pass the workflow documents")]
     OnlyCases,
     #[error(

@@ -32,6 +32,7 @@ async fn execution_routes_check_the_workflow_scope() {
             path if path.ends_with("/migrate") => json!({"version": "latest"}),
             path if path.ends_with("/preview") => json!({"action": "cancel"}),
             path if path.ends_with("/rerun") => json!({"from_step": "work"}),
+            path if path.ends_with("/retain") => json!({"for_ms": 0}),
             path if path.ends_with("/settle") => json!({"reason": "checked"}),
             _ => Value::Null,
         };

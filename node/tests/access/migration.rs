@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::lifecycle::audit;
 use super::{call, document, entry, secured, start};
 
-const RIGHTS: [&str; 8] = ["correct", "settle", "start", "read", "list", "redrive", "deploy", "migrate"];
+const RIGHTS: [&str; 9] = ["correct", "settle", "retain", "start", "read", "list", "redrive", "deploy", "migrate"];
 
 /// Each request with its body, the rights that it needs, and its audit action.
 fn requests() -> Vec<(&'static str, Value, &'static str, &'static str)> {
@@ -20,6 +20,8 @@ fn requests() -> Vec<(&'static str, Value, &'static str, &'static str)> {
         ("POST /v1/executions/e/rerun", json!({"from_step": "work", "input": {}}), "start read correct", "rerun"),
         ("POST /v1/executions/e/preview", json!({"action": "cancel"}), "read", "preview"),
         ("POST /v1/executions/e/settle", json!({"reason": "checked"}), "settle", "settle"),
+        ("POST /v1/executions/e/retain", json!({"for_ms": 0}), "retain", "retain"),
+        (batch, json!({"filter": filter, "action": "retain", "for_ms": 0}), "retain list", "batch-start"),
         (check, json!({"filter": filter, "version": version}), "migrate list", "migration-check"),
         (check, json!({"execution_ids": ["e"], "version": version}), "migrate list", "migration-check"),
         (batch, batch_of("migrate"), "migrate list", "batch-start"),

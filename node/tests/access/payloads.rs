@@ -18,7 +18,7 @@ use crate::support::routes::{Route, resolve, routes};
 const MARKER: &str = "PLANTED";
 const EXECUTIONS: [&str; 4] = ["suspend", "fail", "complete", "cancel"];
 const RIGHTS: &str = "workflows = ['*'];actions = ['start', 'read', 'list', 'signal', 'query', 'cancel', 'pause', \
-    'redrive', 'delete', 'inspect', 'backup', 'schedule', 'migrate', 'settle']";
+    'redrive', 'delete', 'inspect', 'backup', 'schedule', 'migrate', 'settle', 'retain']";
 /// The workflow, its task, signal and query, the schedule and the limit all have the name `x`.
 const WORKFLOW: &str = "
 name: x

@@ -32,3 +32,18 @@ fn activity_outlives_deletion_and_restart() {
     assert_says(shop.node.cli("activity missing").unwrap_err(), "WORKFLOW_NOT_FOUND");
     shop.verify();
 }
+
+#[test]
+fn activity_counts_cancels_and_leaves_out_the_delay_of_a_start() {
+    let shop = Shop::new(&[&document("job", "steps: [{id: work, compute: '1'}]")]);
+    for (id, delay_ms) in [("soon", 1_000), ("never", 3_600_000)] {
+        shop.post("executions", json!({"workflow": "job", "execution_id": id, "start_after_ms": delay_ms}));
+    }
+    shop.run("cancel never");
+    let total = |field| {
+        let intervals = &shop.get("workflows/job/activity")["intervals"];
+        column(intervals, field).iter().filter_map(Value::as_u64).sum::<u64>()
+    };
+    eventually("the counts", || (["completed", "cancelled"].map(total) == [1, 1]).then_some(()));
+    assert_eq!(total("duration_p50_ms"), 0, "the run began and ended in one commit");
+}

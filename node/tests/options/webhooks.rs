@@ -43,3 +43,37 @@ fn settings_reach_the_started_execution() {
     assert!(times.is_sorted() && times[0] < times[2], "{times:?}");
     assert_eq!(rotated["previous_secret_until_ms"], times[2] + 600_000);
 }
+
+#[test]
+fn unsigned_ssl_check_of_slack_is_acknowledged_and_starts_nothing() {
+    let shop = Shop::new(&[&document("order", WAITS)]);
+    shop.create_webhook("slack", &json!({"workflow": "order", "scheme": "slack"}));
+    shop.create_webhook("other", &json!({"workflow": "order"}));
+    let status = |name: &str, form| Ask::new("POST", &format!("/hooks/{name}")).json(form).send(shop.node.http).status;
+    assert_eq!(status("slack", "token=t&ssl_check=1"), 200);
+    assert_eq!([status("slack", "command=%2Fpay"), status("other", "ssl_check=1")], [401, 401]);
+    assert_eq!(shop.ids("since=0"), [""; 0]);
+}
+
+#[test]
+fn apply_creates_and_replaces_webhooks_only_if_all_are_valid() {
+    let shop = Shop::new(&[&document("order", WAITS)]);
+    let apply = |text: &str, options: &str| {
+        shop.node.write("hooks.yaml", text);
+        shop.node.cli(&format!("webhook apply {}{options}", shop.node.dir.path().join("hooks.yaml").display()))
+    };
+    let secret = shop.node.dir.path().join("secret");
+    std::fs::write(&secret, SECRET).unwrap();
+    let push = format!("{{name: push, workflow: order, scheme: github, secret_file: '{}'}}", secret.display());
+    for (other, cause) in [("workflow: missing", "missing"), ("workflow: order, filtre: 'true'", "filtre")] {
+        assert_says(apply(&format!("[{push}, {{name: b, {other}}}]"), "").unwrap_err(), cause);
+    }
+    assert_eq!(apply(&push, " --dry-run").unwrap(), "push created\n");
+    assert_eq!(shop.get("webhooks")["webhooks"], json!([]));
+
+    assert_says(apply(&format!("[{push}, {{name: b, workflow: order, replay_window: 1m}}]"), "").unwrap(), "whsec_");
+    assert_eq!(shop.deliver("push", &json!({"n": 1}))["outcome"], "started");
+    assert_eq!(apply(&push, "").unwrap(), "push unchanged\n");
+    assert_eq!(apply(&push.replace("scheme", "filter: body.n > 5, scheme"), "").unwrap(), "push updated\n");
+    assert_eq!(shop.deliver("push", &json!({"n": 2}))["outcome"], "filtered");
+}

@@ -90,3 +90,11 @@ fn listed_tokens_stay_with_their_session() {
         (status("kept") == "SCHEDULED").then_some(())
     });
 }
+
+#[test]
+fn list_of_workers_has_the_slots_of_a_registration() {
+    let shop = Shop::new(&[]);
+    let contracts = json!([{"task_name": "t", "contract_version": "0.1.0"}]);
+    shop.post("workers/register", json!({"worker_id": "x", "runtime": "test", "contracts": contracts, "slots": 4}));
+    assert_eq!(column(&shop.get("workers")["workers"], "slots"), [Value::Null, json!(4)]);
+}

@@ -4,6 +4,7 @@
   import ActionDialog from "../components/ActionDialog.svelte";
   import DryRun from "../components/DryRun.svelte";
   import JsonField from "../components/JsonField.svelte";
+  import RetainField, { DAY_MS } from "../components/RetainField.svelte";
   import Banner from "../components/Banner.svelte";
   import { ApiError, send } from "../lib/api";
   import { watchDryRun } from "../lib/dryRun.svelte";
@@ -45,6 +46,7 @@
   let onRepeat = $state<OnRepeat>("skip");
   let fromStep = $state("");
   let signal = $state("");
+  let days = $state(400);
   let payload = $state("{}");
   let workflow = $state(knownWorkflow);
   let migration = $state<MigrationTarget>({ version: initial.version ?? "", at: isMigration ? "now" : undefined });
@@ -124,6 +126,7 @@
       filter: target.filter,
       note: note.trim(),
       ...(action === "cancel" && { reason: note.trim(), force }),
+      ...(action === "retain" && { for_ms: days * DAY_MS }),
       ...(withChildren && { with_children: true }),
       ...(action === "signal" && { signal: signal.trim(), payload: parseJson(payload.trim() || "{}") }),
     };
@@ -175,6 +178,8 @@
     {/if}
   {:else if action === "rerun"}
     <RerunFields {workflow} bind:step={fromStep} bind:version={migration.version} />
+  {:else if action === "retain"}
+    <RetainField bind:days />
   {:else if action === "signal"}
     <label class="field">Signal name <input type="text" required bind:value={signal} /></label>
     <JsonField label="Payload" bind:text={payload} />

@@ -2,7 +2,7 @@ import { formatCount } from "../lib/format";
 import { can, canCall } from "../lib/session.svelte";
 
 export type BulkAction =
-  "redrive" | "retry_now" | "rerun" | "migrate" | "resume" | "pause" | "signal" | "cancel" | "delete";
+  "redrive" | "retry_now" | "rerun" | "migrate" | "resume" | "pause" | "signal" | "cancel" | "retain" | "delete";
 
 export const ACTIONS: Record<BulkAction, { label: string; effect: string; danger?: boolean }> = {
   redrive: {
@@ -26,6 +26,7 @@ export const ACTIONS: Record<BulkAction, { label: string; effect: string; danger
   pause: { label: "Pause", effect: "No further tasks are dispatched until you resume. Deadlines are not extended." },
   signal: { label: "Signal", effect: "Each execution receives the signal once." },
   cancel: { label: "Cancel", effect: "Open work stops and compensations run. This cannot be undone.", danger: true },
+  retain: { label: "Retain", effect: "The executions stay past their retention, and cannot be deleted meanwhile." },
   delete: {
     label: "Delete",
     effect: "Finished executions are removed with their histories. This cannot be undone.",
@@ -67,6 +68,7 @@ const APPLIES_TO: Record<BulkAction, string[]> = {
   pause: ["RUNNING"],
   signal: ["RUNNING", "PAUSED"],
   cancel: ["RUNNING", "PAUSED"],
+  retain: ["COMPLETED", "FAILED", "TIMED_OUT", "CANCELLED"],
   delete: ["COMPLETED", "FAILED", "TIMED_OUT", "CANCELLED"],
 };
 

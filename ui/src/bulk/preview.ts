@@ -49,6 +49,7 @@ export function dryRun({ action, target, workflow }: BulkRequest): Promise<Previ
     filter,
     // The API requires a signal name, a step or a version, although the matches do not depend on it.
     ...(action === "signal" && { signal: "preview" }),
+    ...(action === "retain" && { for_ms: 1 }),
     ...(action === "rerun" && { from_step: "preview" }),
     ...(action === "migrate" && { version: "latest", filter: { ...filter, workflow } }),
     action,

@@ -38,6 +38,7 @@ impl Router {
                 started: sum.started,
                 completed: sum.durations.values().sum(),
                 failed: sum.failed,
+                cancelled: sum.cancelled,
                 failed_attempts: sum.failed_attempts,
                 duration_p50_ms: activity::percentile_ms(&sum, 50),
                 duration_p95_ms: activity::percentile_ms(&sum, 95),

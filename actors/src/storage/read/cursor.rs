@@ -22,12 +22,22 @@ fn digest(query: &ExecutionQuery) -> u64 {
     if query.conditions.is_empty() && !query.oldest_first {
         return xxh3_64(text.as_bytes());
     }
-    let Conditions { problem, error_code, parent, id_prefix, without_attention, comparisons, step, finished_since_ms } =
-        &query.conditions;
+    let Conditions {
+        problem,
+        error_code,
+        parent,
+        id_prefix,
+        without_attention,
+        comparisons,
+        step,
+        finished_since_ms,
+        finished_until_ms,
+    } = &query.conditions;
     let pairs: Vec<_> = comparisons.iter().map(Comparison::to_pair).collect();
     let text =
         if query.conditions.has_newer() { format!("{text} {pairs:?} {step:?} {finished_since_ms:?}") } else { text };
     let text = if *without_attention { format!("{text} without_attention") } else { text };
+    let text = finished_until_ms.map_or(text.clone(), |ms| format!("{text} finished_until {ms}"));
     let problem = problem.map(ProblemFilter::name);
     xxh3_64(format!("{text} {problem:?} {error_code:?} {parent:?} {id_prefix:?} {}", query.oldest_first).as_bytes())
 }

@@ -26,6 +26,7 @@ const ALWAYS_LOGGED: &[&str] = &[
     "erase",
     "delete-signals",
     "force-cancel",
+    "retain",
     "delete",
     "settle",
     "batch-start",

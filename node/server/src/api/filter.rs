@@ -20,9 +20,10 @@ const CONDITION_BYTES_MAX: usize = 1_000;
 /// Filters that a message holds among its attributes. An older node refuses these names, but would ignore a new field.
 const STEP: &str = "$step";
 const FINISHED_SINCE: &str = "$finished_since";
+const FINISHED_UNTIL: &str = "$finished_until";
 
 /// The keys of a filter over HTTP.
-const NAMES: [&str; 23] = [
+const NAMES: [&str; 24] = [
     "status",
     "statuses",
     "workflow",
@@ -44,6 +45,7 @@ const NAMES: [&str; 23] = [
     "group_by",
     "step",
     "finished_since",
+    "finished_until",
     "compare",
     "partial",
 ];
@@ -146,6 +148,8 @@ pub(super) fn from_message(filter: pb::ExecutionFilter, statuses: &[String]) -> 
     let step = attributes.remove(STEP);
     let finished_since_ms =
         attributes.remove(FINISHED_SINCE).map(|text| time_ms("finished_since", &text)).transpose()?;
+    let finished_until_ms =
+        attributes.remove(FINISHED_UNTIL).map(|text| time_ms("finished_until", &text)).transpose()?;
     let comparisons = take_comparisons(&mut attributes)?;
     for (field, text) in [("error_code", &error_code), ("parent", &parent), ("id_prefix", &id_prefix), ("step", &step)]
     {
@@ -155,8 +159,17 @@ pub(super) fn from_message(filter: pb::ExecutionFilter, statuses: &[String]) -> 
         }
     }
     let problem = problem.as_deref().map(parse_problem).transpose()?;
-    let conditions =
-        Conditions { problem, error_code, parent, id_prefix, without_attention, comparisons, step, finished_since_ms };
+    let conditions = Conditions {
+        problem,
+        error_code,
+        parent,
+        id_prefix,
+        without_attention,
+        comparisons,
+        step,
+        finished_since_ms,
+        finished_until_ms,
+    };
     if let Some(schedule) = schedule {
         super::validate::name("schedule", &schedule)?;
         attributes.insert(SCHEDULE_ATTRIBUTE.to_owned(), schedule);
@@ -275,6 +288,7 @@ impl<'de> Visitor<'de> for Reader {
                 "id_prefix" => filter.id_prefix = optional()?,
                 "step" => optional()?.map_or(Ok(()), |step| filter.add_attribute(STEP, step))?,
                 "finished_since" => optional()?.map_or(Ok(()), |time| filter.add_attribute(FINISHED_SINCE, time))?,
+                "finished_until" => optional()?.map_or(Ok(()), |time| filter.add_attribute(FINISHED_UNTIL, time))?,
                 "oldest_first" => filter.oldest_first = optional()?,
                 "explain" => filter.explain = optional()?,
                 "group_by" => filter.group_by = optional()?,

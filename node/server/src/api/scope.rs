@@ -13,6 +13,9 @@ use super::Service;
 use crate::auth::{self, Right, WorkerScope, token_digest};
 use crate::error::{Code, Error, Result};
 
+/// A list can be read while the definitions cannot, so it does not wait long for them.
+const FILTER_CHECK_TIME_MAX: std::time::Duration = std::time::Duration::from_secs(1);
+
 impl Service {
     pub(super) fn sees_all_workflows(&self) -> bool {
         self.access().client().is_none_or(|client| client.workflows.is_all())
@@ -89,6 +92,22 @@ impl Service {
     pub(super) async fn scoped_query(&self, query: ExecutionQuery) -> Result<ExecutionQuery> {
         super::validate::filter(&query.filter)?;
         Ok(ExecutionQuery { workflows: self.visible_workflows().await?, ..query })
+    }
+
+    /// The warnings about a filter that has matched `found` executions. A failed check must not fail the request.
+    pub(super) async fn filter_warnings(&self, query: &ExecutionQuery, found: u64) -> Vec<String> {
+        let filter = &query.filter;
+        let has_attributes = !filter.attributes.is_empty() || !query.conditions.comparisons.is_empty();
+        let is_unmet = found == 0 && filter.cursor.is_none() && (has_attributes || filter.workflow.is_some());
+        let check = async {
+            let scoped = if is_unmet || has_attributes { &self.scoped_query(query.clone()).await? } else { query };
+            let mut warnings = self.engine().times_in_seconds(scoped).await?;
+            if is_unmet {
+                warnings.extend(self.engine().unmet_conditions(scoped).await?);
+            }
+            Ok::<_, crate::error::Error>(warnings)
+        };
+        tokio::time::timeout(FILTER_CHECK_TIME_MAX, Box::pin(check)).await.ok().and_then(Result::ok).unwrap_or_default()
     }
 
     /// The workflows that the caller's lists and counts may include. `None` means all workflows.

@@ -39,6 +39,7 @@ pub(crate) struct Node {
     pub(crate) grpc_health: HealthPublisher,
     /// The text before `/hooks/` in the URL of a webhook, if it is known.
     pub(crate) webhook_base_url: Option<String>,
+    pub(crate) data_dir: Option<std::path::PathBuf>,
 }
 
 /// A handle that acts on a node on behalf of one caller. Clones are cheap.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use orbit_actors::api::{ListExecutions, Register, SIGNAL_NAME_BYTES_MAX, StartExecution};
 use orbit_actors::internal::SCHEDULE_ATTRIBUTE;
 use workflow::event::is_own_code;
+use workflow::internal::{invalid_character, seconds_mistake};
 use workflow::value::Payload;
 
 use crate::error::{Code, Error, Result};
@@ -68,13 +69,18 @@ pub(super) fn new_id(id: &str) -> Result<()> {
     }
     let message =
         format!("an execution id must have 1 to {ID_CHARS_MAX} characters of A-Z a-z 0-9 - _ . : and not only dots");
-    Err(Error::new(Code::InvalidExecutionId, message))
+    Err(Error::new(Code::InvalidExecutionId, message + &invalid_character(id)))
+}
+
+/// Refuses a time that is probably in seconds. A request that changes something must not take it for one in 1970.
+pub(super) fn time(field: &str, ms: u64) -> Result<u64> {
+    seconds_mistake(field, ms).map_or(Ok(ms), refused)
 }
 
 /// Validates the id of an existing execution. The length limit is higher than for new ids, because generated child ids
 /// can be longer.
 pub(super) fn known_id(id: &str) -> Result<()> {
-    if is_id(id, DERIVED_ID_CHARS_MAX) { Ok(()) } else { new_id("") }
+    if is_id(id, DERIVED_ID_CHARS_MAX) { Ok(()) } else { new_id(id) }
 }
 
 /// Validates the id of a batch. A malformed id is reported as not found.

@@ -14,7 +14,7 @@
 
 mod outgoing;
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -96,6 +96,7 @@ pub(super) async fn open(
         connection,
         replies,
         queued,
+        withheld: HashSet::new(),
         details,
         in_flight,
         updates,
@@ -122,6 +123,8 @@ struct WorkerStream {
     replies: ReplySender,
     /// The parts of the last received message whose processing has not started.
     queued: VecDeque<Work>,
+    /// The tokens of the urgent tasks whose slots are offered once their results are committed.
+    withheld: HashSet<String>,
     /// By task token, the newest heartbeat that carries details and is still being processed.
     details: HashMap<String, Weak<TaskHeartbeatRequest>>,
     in_flight: FuturesUnordered<BoxFuture<'static, Reply>>,
@@ -177,7 +180,7 @@ impl WorkerStream {
             }
             let Some(reply) = in_flight.next().await else { return };
             // A lost session no longer matters.
-            let _ = collect(&mut in_flight, reply, &mut outgoing);
+            let _ = collect(&mut in_flight, reply, &mut outgoing, |_| {});
             while let Some(message) = outgoing.take_due(0) {
                 let _ = tokio::time::timeout(UNREAD_MAX, replies.send(Ok(message))).await;
             }
@@ -198,7 +201,12 @@ impl WorkerStream {
                 () = self.replies.closed() => return CloseReason::Gone,
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {}
                 Some(reply) = self.in_flight.next() => {
-                    if let Err(error) = collect(&mut self.in_flight, reply, &mut self.outgoing) {
+                    let acknowledged = |token: &str| {
+                        if self.withheld.remove(token) {
+                            self.connection.offer_slots(1);
+                        }
+                    };
+                    if let Err(error) = collect(&mut self.in_flight, reply, &mut self.outgoing, acknowledged) {
                         return CloseReason::Refused(status(&error));
                     }
                 }
@@ -238,8 +246,11 @@ impl WorkerStream {
             let error = Error::new(Code::InvalidRequest, "only the first message of a stream may have a hello");
             return Err(CloseReason::Refused(status(&error)));
         }
-        if message.slots > 0 {
-            self.connection.offer_slots(message.slots);
+        let tokens = message.results.iter().filter_map(token_of);
+        let urgent = tokens.filter(|token| self.connection.outranks_backlog(token)).take(message.slots as usize);
+        let slots = message.slots as usize - urgent.filter(|token| self.withheld.insert((*token).to_owned())).count();
+        if slots > 0 {
+            self.connection.offer_slots(slots as u32);
         }
         if !message.receipts.is_empty() {
             self.connection.received(&message.receipts);
@@ -306,16 +317,28 @@ impl WorkerStream {
     }
 }
 
+fn token_of(result: &WorkerResult) -> Option<&str> {
+    Some(match result.result.as_ref()? {
+        Outcome::Complete(complete) => &complete.token,
+        Outcome::Fail(fail) => &fail.token,
+        Outcome::Defer(defer) => &defer.token,
+    })
+}
+
 /// Queues a reply, and others that are ready.
 fn collect(
     in_flight: &mut FuturesUnordered<BoxFuture<'static, Reply>>,
     first: Reply,
     outgoing: &mut Outgoing,
+    mut acknowledged: impl FnMut(&str),
 ) -> Result<(), Error> {
     let ready = std::iter::from_fn(|| in_flight.next().now_or_never().flatten());
     for reply in std::iter::once(first).chain(ready).take(BATCH_MAX) {
         match reply {
-            Reply::Ack(ack) => outgoing.add_ack(ack),
+            Reply::Ack(ack) => {
+                acknowledged(&ack.token);
+                outgoing.add_ack(ack);
+            }
             Reply::Cancel(tokens) if tokens.is_empty() => {}
             Reply::Cancel(tokens) | Reply::Heartbeat(tokens) => outgoing.add_cancels(tokens),
             Reply::Lost(error) => return Err(error),

@@ -18,6 +18,7 @@ pub(crate) enum Right {
     Redrive,
     Correct,
     Settle,
+    Retain,
     Delete,
     Deploy,
     Inspect,
@@ -52,6 +53,7 @@ pub(crate) const CLIENT_RIGHTS: &[(&str, Right)] = &[
     ("webhook", Right::Webhook),
     ("correct", Right::Correct),
     ("settle", Right::Settle),
+    ("retain", Right::Retain),
 ];
 
 #[derive(Debug, PartialEq, Eq)]

@@ -23,10 +23,16 @@ const RESPONSE_BYTES_MAX: usize = 1 << 20;
 /// Maximum concurrent requests to the issuer.
 const REQUESTS_MAX: usize = 16;
 
+struct TokenEndpoint {
+    url: Url,
+    /// False if the issuer lists its methods, and `client_secret_post` is not among them.
+    takes_post: bool,
+}
+
 pub(crate) struct TokenRelay {
     http: reqwest::Client,
     discovery_url: Url,
-    token_url: OnceCell<Url>,
+    endpoint: OnceCell<TokenEndpoint>,
     client_id: String,
     secret: String,
     requests: Semaphore,
@@ -49,7 +55,7 @@ impl TokenRelay {
             Ok(Self {
                 http: http.build().map_err(|error| causes(&error))?,
                 discovery_url: url.clone(),
-                token_url: OnceCell::new(),
+                endpoint: OnceCell::new(),
                 client_id: client_id.clone().unwrap_or_default(),
                 secret: secret.ok_or_else(|| format!("{} is empty", file.display()))?,
                 requests: Semaphore::new(REQUESTS_MAX),
@@ -67,7 +73,7 @@ impl TokenRelay {
             Some("refresh_token") => &["grant_type", "refresh_token"],
             _ => return Err(Error::invalid("`grant_type` must be authorization_code or refresh_token")),
         };
-        let mut fields = vec![("client_id", self.client_id.as_str()), ("client_secret", self.secret.as_str())];
+        let mut fields = Vec::new();
         for &name in names {
             let value = given.get(name).filter(|value| !value.is_empty());
             fields.push((name, &**value.ok_or_else(|| Error::invalid(format!("`{name}` is required")))?));
@@ -87,14 +93,77 @@ impl TokenRelay {
             let response = send(self.http.get(self.discovery_url.clone())).await?;
             let document: serde_json::Value = serde_json::from_slice(response.body()).unwrap_or_default();
             let missing = || format!("{} returned {} without a token_endpoint", self.discovery_url, response.status());
-            secure_url("token_endpoint", document["token_endpoint"].as_str().ok_or_else(missing)?)
+            let url = secure_url("token_endpoint", document["token_endpoint"].as_str().ok_or_else(missing)?)?;
+            let methods = document["token_endpoint_auth_methods_supported"].as_array();
+            let takes_post = methods.is_none_or(|methods| methods.iter().any(|method| method == "client_secret_post"));
+            Ok::<_, String>(TokenEndpoint { url, takes_post })
         };
-        let url = self.token_url.get_or_try_init(discover).await?;
-        send(self.http.post(url.clone()).form(fields)).await
+        let TokenEndpoint { url, takes_post } = self.endpoint.get_or_try_init(discover).await?;
+        if *takes_post {
+            let credentials = [("client_id", self.client_id.as_str()), ("client_secret", self.secret.as_str())];
+            let response = send(self.http.post(url.clone()).form(&[&credentials, fields].concat())).await?;
+            // An issuer may take only `client_secret_basic`: by default, or for this client.
+            if !refuses_client(&response) {
+                return Ok(response);
+            }
+        }
+        // RFC 6749, section 2.3.1.
+        let encoded = |text: &str| url::form_urlencoded::byte_serialize(text.as_bytes()).collect::<String>();
+        let request = self.http.post(url.clone()).basic_auth(encoded(&self.client_id), Some(encoded(&self.secret)));
+        send(request.form(fields)).await
     }
+}
+
+fn refuses_client(response: &http::Response<Bytes>) -> bool {
+    let body: serde_json::Value = serde_json::from_slice(response.body()).unwrap_or_default();
+    response.status() == http::StatusCode::UNAUTHORIZED || body["error"] == "invalid_client"
 }
 
 async fn send(request: reqwest::RequestBuilder) -> Result<http::Response<Bytes>, String> {
     let response = request.send().await.map_err(|error| causes(&error))?;
     read_body(response, RESPONSE_BYTES_MAX).await.map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use axum::routing::{get, post};
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    /// An issuer that takes only `client_secret_basic`. Returns the relay's status, and the number of token requests.
+    async fn sign_in(methods: Value) -> (u16, usize) {
+        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let base = Url::parse(&format!("http://{}", listener.local_addr().unwrap())).unwrap();
+        let discovery =
+            json!({"token_endpoint": format!("{base}token"), "token_endpoint_auth_methods_supported": methods});
+        let (count, requests) = std::sync::mpsc::channel();
+        let token = async move |headers: http::HeaderMap, body: String| {
+            count.send(()).unwrap();
+            // `ui:a%3Ab`
+            let is_client = headers.get("authorization").is_some_and(|it| it == "Basic dWk6YSUzQWI=");
+            if is_client && !body.contains("secret") { http::StatusCode::OK } else { http::StatusCode::UNAUTHORIZED }
+        };
+        let issuer =
+            axum::Router::new().route("/", get(async move || discovery.to_string())).route("/token", post(token));
+        tokio::spawn(axum::serve(listener, issuer).into_future());
+        let tls = ClientFiles { ca: None, identity: None }.load().unwrap();
+        let relay = TokenRelay {
+            http: net::http_client(&base).use_preconfigured_tls(tls).build().unwrap(),
+            discovery_url: base,
+            endpoint: OnceCell::new(),
+            client_id: "ui".to_owned(),
+            secret: "a:b".to_owned(),
+            requests: Semaphore::new(1),
+            log: LogThrottle::default(),
+        };
+        let response = relay.exchange(b"grant_type=refresh_token&refresh_token=r").await.unwrap();
+        (response.status().as_u16(), requests.try_iter().count())
+    }
+
+    #[tokio::test]
+    async fn relay_uses_basic_authentication_if_the_issuer_needs_it() {
+        assert_eq!(sign_in(json!(["client_secret_basic"])).await, (200, 1));
+        assert_eq!(sign_in(Value::Null).await, (200, 2));
+    }
 }

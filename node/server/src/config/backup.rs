@@ -223,12 +223,12 @@ impl fmt::Display for Location {
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::{Config, RngSeed};
+    use proptest::test_runner::Config;
 
     use super::*;
 
     proptest! {
-        #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+        #![proptest_config(Config { failure_persistence: None, ..Config::default() })]
 
         #[test]
         fn backup_location_round_trips_through_its_text_form(text in "(s3://|S3://|file:///|/|)[a-c/.%é ]{0,12}") {

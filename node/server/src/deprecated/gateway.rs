@@ -93,6 +93,7 @@ pub mod grpc {
             counters: Arc::clone(&node.counters),
             grpc_health: publisher.clone(),
             webhook_base_url: node.webhook_base_url.clone(),
+            data_dir: node.data_dir.clone(),
         });
         Ok((service.routers(names, Arc::default()).1, publisher))
     }

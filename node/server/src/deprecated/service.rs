@@ -75,6 +75,7 @@ impl<E: Environment> Service<E> {
             counters,
             grpc_health,
             webhook_base_url: None,
+            data_dir: None,
         }))
     }
 

@@ -156,6 +156,7 @@ impl<'a> Startup<'a> {
             counters: self.telemetry.counters,
             grpc_health: HealthPublisher::new(),
             webhook_base_url: config.webhook_base_url(listeners.webhooks_address),
+            data_dir: Some(config.data_dir.clone()),
         });
         listeners.webhooks_switch.set(hooks::listener_router(&service, self.security.access.clone()));
         let (http, grpc) = service.routers(Names::new(config.http_names.clone()), self.security.access);

@@ -89,7 +89,7 @@ pub(crate) fn observe_storage(meter: &Meter, data_dir: PathBuf) {
 }
 
 /// Total size of the files in a directory. Errors are ignored, because compaction may delete files meanwhile.
-fn file_bytes(dir: &Path) -> u64 {
+pub(crate) fn file_bytes(dir: &Path) -> u64 {
     let files = std::fs::read_dir(dir).into_iter().flatten().flatten();
     files.filter_map(|file| file.metadata().ok()).map(|file| file.len()).sum()
 }

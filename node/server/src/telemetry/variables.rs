@@ -111,12 +111,12 @@ pub(super) fn header(name: &str, value: &[u8]) -> Option<(HeaderName, HeaderValu
 mod tests {
     use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
     use proptest::prelude::*;
-    use proptest::test_runner::{Config, RngSeed};
+    use proptest::test_runner::Config;
 
     use super::*;
 
     proptest! {
-        #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+        #![proptest_config(Config { failure_persistence: None, ..Config::default() })]
 
         #[test]
         fn encoded_attributes_round_trip(attributes in prop::collection::vec(("[a-z,=% é]{1,5}", ".{0,8}"), 1..4)) {

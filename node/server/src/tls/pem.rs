@@ -105,7 +105,7 @@ pub(super) fn roots_or_system(path: Option<&Path>) -> Result<RootCertStore, Stri
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::{Config, RngSeed};
+    use proptest::test_runner::Config;
 
     use super::*;
 
@@ -127,7 +127,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Config::default() })]
+        #![proptest_config(Config { failure_persistence: None, ..Config::default() })]
 
         #[test]
         fn concatenated_files_keep_every_certificate(styles in prop::collection::vec(0..7_u8, 1..5)) {

@@ -8,7 +8,7 @@ use super::{suggestion, values};
 use crate::cli::Error;
 
 /// The filter keys other than attributes. An attribute is written `attr.NAME`, with any name.
-const KEYS: [&str; 13] = [
+const KEYS: [&str; 14] = [
     "status",
     "workflow",
     "version",
@@ -22,6 +22,7 @@ const KEYS: [&str; 13] = [
     "id_prefix",
     "step",
     "finished_since",
+    "finished_until",
 ];
 
 /// The `KEY=VALUE` conditions of one `--filter`.
@@ -64,8 +65,11 @@ fn condition(text: &str) -> Result<(String, String), String> {
             "unknown key {key:?}{suggestion}; valid keys are {keys} and attr.NAME; write ,, for a comma in a value"
         ));
     }
-    let value =
-        if matches!(key, "since" | "until" | "finished_since") { values::moment(value)? } else { value.to_owned() };
+    let value = if matches!(key, "since" | "until" | "finished_since" | "finished_until") {
+        values::moment(value)?
+    } else {
+        value.to_owned()
+    };
     Ok((key.to_owned(), value))
 }
 
@@ -88,7 +92,9 @@ pub(crate) fn message(conditions: &BTreeMap<&str, &str>) -> Result<Value, Error>
         match (key, key.strip_prefix("attr.")) {
             (_, Some(name)) => message["attributes"][name] = value.into(),
             ("since" | "until", _) => message[format!("{key}_ms")] = values::moment_ms(value).map_err(invalid)?.into(),
-            ("step" | "finished_since", _) => message["attributes"][format!("${key}")] = value.into(),
+            ("step" | "finished_since" | "finished_until", _) => {
+                message["attributes"][format!("${key}")] = value.into()
+            }
             ("attention", _) => {
                 let is_wanted: bool = value.parse().map_err(|_| invalid("expected true or false".to_owned()))?;
                 message[if is_wanted { "attention" } else { "without_attention" }] = Value::Bool(true);

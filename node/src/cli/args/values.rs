@@ -6,7 +6,7 @@ use std::time::Duration;
 use orbit_server::internal::unix_time;
 use workflow::document::{Format, yaml_payload};
 use workflow::expression::text::parse_duration_ms;
-use workflow::internal::{CORRELATION_KEY_BYTES_MAX, parse_rfc3339_ms};
+use workflow::internal::{CORRELATION_KEY_BYTES_MAX, invalid_character, parse_rfc3339_ms};
 use workflow::value::Payload;
 
 use super::source;
@@ -64,14 +64,15 @@ pub(crate) fn execution_id(text: &str) -> Result<String, String> {
         Ok(text.to_owned())
     } else {
         Err("an id must have 1 to 200 characters (1 000 for a child) of A-Z a-z 0-9 - _ . : and not only dots"
-            .to_owned())
+            .to_owned()
+            + &invalid_character(text))
     }
 }
 
 /// A schedule id. It is shorter than an execution id, because each execution appends a time to it.
 pub(crate) fn schedule_id(text: &str) -> Result<String, String> {
     let rule = "a schedule id must have 1 to 175 characters of A-Z a-z 0-9 - _ . : and not only dots";
-    execution_id(text).ok().filter(|id| id.len() <= 175).ok_or_else(|| rule.to_owned())
+    execution_id(text).ok().filter(|id| id.len() <= 175).ok_or_else(|| rule.to_owned() + &invalid_character(text))
 }
 
 /// A limit name. It is validated here because it becomes part of a URL path.
@@ -87,7 +88,10 @@ pub(crate) fn webhook_name(text: &str) -> Result<String, String> {
 fn resource_name(kind: &str, text: &str) -> Result<String, String> {
     let rule = "must have 1 to 100 characters of A-Z a-z 0-9 - _ . and begin with a letter or digit";
     let is_valid = text.len() <= 100 && text.starts_with(char::is_alphanumeric) && !text.contains(':');
-    execution_id(text).ok().filter(|_| is_valid).ok_or_else(|| format!("a {kind} name {rule}"))
+    execution_id(text)
+        .ok()
+        .filter(|_| is_valid)
+        .ok_or_else(|| format!("a {kind} name {rule}{}", invalid_character(text)))
 }
 
 /// Validates a name that will be used as a URL path segment.

@@ -1,4 +1,4 @@
-//! The common part of `orbit schedule apply` and `orbit limit apply`: reading files, and one request per document.
+//! The common part of the `apply` commands: reading files, and one request per document.
 
 use std::collections::BTreeMap;
 use std::io::Read as _;
@@ -15,7 +15,7 @@ use crate::cli::args::remote::Remote;
 use crate::cli::args::source;
 use crate::cli::output::{Output, OutputFormat, counted};
 
-/// A schedule or limit in a file.
+/// A schedule, limit or webhook in a file.
 pub(super) trait Document: Sized {
     /// The resource, in the singular.
     const NOUN: &str;
@@ -28,7 +28,10 @@ pub(super) trait Document: Sized {
 
     /// The error for an invalid file or document.
     fn invalid(location: String, why: String) -> Error;
+}
 
+/// A resource that one request creates or replaces.
+pub(super) trait Replaceable: Document {
     /// The outcome and the warnings in the node's response.
     fn outcome(response: &Response) -> Result<(String, Vec<String>), client::Error>;
 }
@@ -102,7 +105,7 @@ fn split(text: &str, format: Option<Format>) -> Result<Vec<Payload>, String> {
 }
 
 /// Sends one request per document and prints the outcomes. It continues if the node refuses a single document.
-pub(super) async fn send_each<D: Document>(
+pub(super) async fn send_each<D: Replaceable>(
     documents: &[(String, D)],
     call: impl Fn(&D) -> Call,
     client: &Client,

@@ -92,6 +92,7 @@ commands! {
         Migrate(execution::migrate::Migrate),
         Rerun(execution::rerun::Rerun),
         Settle(execution::settle::Settle),
+        Retain(execution::retain::Retain),
         Signal(execution::signal::Signal),
         Signals(execution::signals::Signals),
         Task(task::Task),

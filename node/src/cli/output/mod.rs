@@ -110,6 +110,17 @@ impl Output {
         }
     }
 
+    /// Prints the `warnings` of a response, if it has any.
+    pub(crate) fn warnings_of(&mut self, response: &orbit_client::Response) {
+        #[derive(Default, serde::Deserialize)]
+        struct Body {
+            warnings: Vec<String>,
+        }
+        for warning in response.read::<Body>().unwrap_or_default().warnings {
+            self.note(format_args!("warning: {warning}"));
+        }
+    }
+
     /// Warns that a given option is ignored, because the option that it needs is missing. The argument parser does not
     /// report that if the missing option conflicts with another given one.
     pub(crate) fn warn_if_ignored(&mut self, (option, is_given): (&str, bool), (needed, is_met): (&str, bool)) {

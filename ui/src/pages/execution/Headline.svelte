@@ -1,6 +1,7 @@
 <!-- @component The sentence that says what the run waits for or how it ended, and what to do about it. -->
 <script lang="ts">
   import Icon from "../../components/Icon.svelte";
+  import Time from "../../components/Time.svelte";
   import { get } from "../../lib/api";
   import { formatCount, plural } from "../../lib/format";
   import { href } from "../../lib/router.svelte";
@@ -27,6 +28,7 @@
     parent_execution_id,
     parent_unit,
     superseded_by,
+    retained_until_ms,
     uncertain_effects = [],
     uncertain_effects_omitted,
   } = $derived(run.explanation);
@@ -97,6 +99,7 @@
           : ""}.
       </p>
     {/if}
+    {#if retained_until_ms}<p class="muted">Retained until <Time ms={retained_until_ms} />.</p>{/if}
     {#if superseded_by}
       <p>Superseded by <a class="mono" href={href(["executions", superseded_by])}>{superseded_by}</a>.</p>
     {:else if hasFailed(run.explanation) && wasCompensated(run.explanation)}

@@ -3,6 +3,7 @@
   import { ACTIONS, actionsFor, executionCount, type BulkAction } from "../../bulk/actions";
   import BulkDialog from "../../bulk/BulkDialog.svelte";
   import { commonWorkflow, type BulkRequest } from "../../bulk/preview";
+  import Banner from "../../components/Banner.svelte";
   import Empty from "../../components/Empty.svelte";
   import Loaded from "../../components/Loaded.svelte";
   import Page from "../../components/Page.svelte";
@@ -97,6 +98,7 @@
         <span class="muted">Filter or select rows for a bulk action.</span>
       {/if}
     </div>
+    {#each page.data?.warnings ?? [] as warning (warning)}<Banner tone="warning">{warning}</Banner>{/each}
     <Loaded resource={page}>
       {#snippet children({ next_cursor, unavailable_shards })}
         {#if rows.length > 0}

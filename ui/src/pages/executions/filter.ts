@@ -14,11 +14,12 @@ export const FILTER_LABELS: Record<string, string> = {
   since: "Started from",
   until: "Started before",
   finished_since: "Ended from",
+  finished_until: "Ended before",
   step: "At step",
   attention: "Needs attention",
 };
 
-export const TIME_FILTERS = ["since", "until", "finished_since"];
+export const TIME_FILTERS = ["since", "until", "finished_since", "finished_until"];
 
 /** The endings of `attr.NAME.…`. */
 export const COMPARISONS = new Map([

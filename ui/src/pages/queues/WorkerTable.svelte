@@ -17,7 +17,7 @@
 <LongTable label="Workers" items={workers} key={(worker) => worker.worker_id}>
   {#snippet head()}
     <th>Worker</th><th>Status</th><th class="minor">Runtime</th><th class="minor">Tasks</th>
-    {#each ["Sessions", "In flight", "Recently failed", "Last seen"] as heading (heading)}
+    {#each ["Sessions", "Slots", "In flight", "Recently failed", "Last seen"] as heading (heading)}
       <th class="number minor">{heading}</th>
     {/each}
     {#if canCall("drainWorker")}<th>Action</th>{/if}
@@ -40,6 +40,7 @@
       </details>
     </td>
     <td class="number minor">{formatCount(worker.sessions)}</td>
+    <td class="number minor">{worker.slots === undefined ? "–" : formatCount(worker.slots)}</td>
     <td class="number minor">{formatCount(worker.in_flight)}</td>
     <td class="number minor">{failureRate(worker)}</td>
     <td class="number minor">

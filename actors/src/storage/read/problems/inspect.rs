@@ -178,6 +178,10 @@ impl<'a> Inspector<'a> {
                 .conditions
                 .finished_since_ms
                 .is_none_or(|since_ms| has_ended(&run.state) && head.updated_at_ms >= since_ms)
+            && query
+                .conditions
+                .finished_until_ms
+                .is_none_or(|until_ms| has_ended(&run.state) && head.updated_at_ms < until_ms)
             && (if needs_attention { !query.conditions.without_attention } else { !filter.attention })
     }
 

@@ -102,12 +102,20 @@ async fn receive(service: Service, request: Request) -> Result<Response> {
     let (base_url, target) = (service.node().webhook_base_url.as_deref(), uri.path_and_query());
     let signed =
         SignedRequest { base_url, target: target.map_or("", |it| it.as_str()), headers: &headers, body: &body };
+    let is_ssl_check =
+        |webhook: &Webhook| webhook.settings().scheme() == "slack" && request::is_unsigned_ssl_check(&signed);
     let verify = |webhook: &Webhook, now_ms: u64| {
+        if is_ssl_check(webhook) {
+            return Ok(());
+        }
         Scheme::of(webhook.settings())?.verify(&signature::valid_secrets(&webhook.record, now_ms), &signed, now_ms)
     };
     let webhook = engine.authenticate_webhook(name, verify).await.map_err(|error| refuse(error.into()))?;
     let missing = || refuse(Error::new(Code::WebhookNotFound, "there is no such webhook; check the URL"));
     let webhook = webhook.ok_or_else(missing)?;
+    if is_ssl_check(&webhook) {
+        return Ok(response::raw(StatusCode::OK, "text/plain", ""));
+    }
     if let Some(connection) = extensions.get::<Arc<Connection>>() {
         connection.mark_authenticated();
     }

@@ -51,6 +51,12 @@ pub(super) fn parse(scheme: &Scheme, request: &SignedRequest<'_>, payload_bytes_
     Ok(WebhookRequest { body, headers: visible_headers(scheme, headers), default_id, is_ping, payload_bytes_max })
 }
 
+/// True for the request with which Slack tests the certificate of a slash command's URL.
+pub(super) fn is_unsigned_ssl_check(request: &SignedRequest<'_>) -> bool {
+    let has_field = request.body.split(|byte| *byte == b'&').take(8).any(|field| field == b"ssl_check=1");
+    has_field && !request.headers.contains_key("x-slack-signature")
+}
+
 /// The text that Slack expects in the response when it tests a URL.
 pub(super) fn slack_challenge(body: &[u8]) -> Option<String> {
     #[derive(serde::Deserialize)]

@@ -16,14 +16,15 @@ use crate::operation::Spec;
 use crate::schema::{comment, is_required};
 
 /// Fields that were added to released responses. They are not required, because an older node omits them.
-const ADDED_FIELDS: [(&str, &[&str]); 11] = [
+const ADDED_FIELDS: [(&str, &[&str]); 12] = [
+    ("ActivityInterval", &["cancelled"]),
     ("BackfillScheduleResponse", &["warnings"]),
     ("Batch", &["warnings", "warned", "skipped", "needed_consent"]),
     ("Caller", &["ids"]),
     ("CountStepsResponse", &["unavailable_shards"]),
     ("Explanation", &["uncertain_effects", "uncertain_effects_omitted"]),
     ("ListBatchesResponse", &["unavailable_shards"]),
-    ("ListProblemsResponse", &["other_stalls", "limit_backlogs", "unavailable_shards", "read_only_shards"]),
+    ("ListProblemsResponse", &["other_stalls", "limit_backlogs", "unavailable_shards", "read_only_shards", "warnings"]),
     ("ListQueuesResponse", &["unavailable_shards"]),
     ("PreviewCommandResponse", &["warnings", "repeats", "also_redriven", "if_succeeds", "if_fails"]),
     ("QueueSummary", &["running", "oldest_running_ms", "limited", "oldest_limited_ms"]),

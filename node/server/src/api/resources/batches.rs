@@ -10,7 +10,7 @@ use workflow::value::Payload;
 
 use super::commands::{FORCE_CANCEL, check_redrive};
 use super::executions::PAGE_SIZE;
-use super::migrations;
+use super::{migrations, retention};
 use crate::access::audit::Change;
 use crate::api::filter::{self, Filter};
 use crate::api::registry::Body::{Optional, Required};
@@ -110,10 +110,11 @@ struct TargetFields {
     drop_compensations: Option<bool>,
     update_queued_tasks: Option<bool>,
     on_repeat: Option<String>,
+    for_ms: Option<u64>,
 }
 
-const ACTIONS: [&str; 9] =
-    ["cancel", "pause", "resume", "redrive", "signal", "delete", "migrate", "retry_now", "rerun"];
+const ACTIONS: [&str; 10] =
+    ["cancel", "pause", "resume", "redrive", "signal", "delete", "migrate", "retry_now", "rerun", "retain"];
 
 impl Fields {
     fn unknown_action<T>(&self) -> Result<T> {
@@ -139,11 +140,13 @@ impl Fields {
     /// Converts the fields to a request that has only its action.
     fn into_request(self, target: TargetFields) -> Result<BatchRequest> {
         self.validate()?;
-        let TargetFields { from_step, version, at, drop_compensations, update_queued_tasks, on_repeat } = target;
+        let TargetFields { from_step, version, at, drop_compensations, update_queued_tasks, on_repeat, for_ms } =
+            target;
         let owner = if self.action == "redrive" { "redrive" } else { "migrate" };
         let fields = [
             ("from_step", "rerun", from_step.is_some()),
             ("version", if self.action == "rerun" { "rerun" } else { owner }, version.is_some()),
+            ("for_ms", "retain", for_ms.is_some()),
             ("at", "migrate", at.is_some()),
             ("update_queued_tasks", "migrate", update_queued_tasks.is_some()),
             ("drop_compensations", owner, drop_compensations.is_some()),
@@ -160,6 +163,7 @@ impl Fields {
                 request.migration = target.transpose()?;
             }
             "retry_now" => request.recovery = Some(RecoveryAction::RetryNow),
+            "retain" => request.recovery = Some(RecoveryAction::Retain { for_ms: retention::required(for_ms)? }),
             "rerun" => {
                 let from_step = from_step.ok_or_else(|| Error::invalid("`from_step` is missing; name the step"))?;
                 validate::name("from_step", &from_step)?;
@@ -231,7 +235,8 @@ fn validate_options(request: &BatchRequest) -> Result<()> {
     if request.list_ids && !request.dry_run {
         return validate::refused("`list_ids` applies only to a dry run; add `dry_run`, or remove it");
     }
-    let is_predictable = request.recovery.is_some() || matches!(request.action, Some(BatchAction::Redrive { .. }));
+    let is_predictable = matches!(request.recovery, Some(RecoveryAction::RetryNow | RecoveryAction::Rerun { .. }))
+        || matches!(request.action, Some(BatchAction::Redrive { .. }));
     if request.predict && !(request.dry_run && is_predictable) {
         return validate::refused("`predict` applies only to a dry run of redrive, retry_now or rerun; remove it");
     }
@@ -244,6 +249,7 @@ fn validate_options(request: &BatchRequest) -> Result<()> {
 pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Result<pb::StartBatchResponse> {
     let mut version = request.migration.as_ref().map(|target| target.version.clone());
     let (right, name) = match &request.recovery {
+        Some(RecoveryAction::Retain { .. }) => (Right::Retain, "retain"),
         Some(RecoveryAction::RetryNow) => (Right::Redrive, "retry-now"),
         Some(RecoveryAction::Rerun { version: target, .. }) => {
             service.access().require(Right::Read)?;
@@ -280,8 +286,15 @@ pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Resul
         }
         Some(BatchAction::Pause | BatchAction::Resume | BatchAction::Delete) | None => {}
     }
-    let (workflow, dry_run) = (request.query.filter.workflow.clone(), request.dry_run);
-    let started = service.engine().submit_batch(request).await;
+    let query = request.query.clone();
+    let mistakes = service.engine().times_in_seconds(&service.scoped_query(query.clone()).await?).await?;
+    mistakes.into_iter().try_for_each(validate::refused)?;
+    let workflow = query.filter.workflow.clone();
+    let dry_run = request.dry_run;
+    let mut started = service.engine().submit_batch(request).await;
+    if let Ok(started) = &mut started {
+        started.warnings = service.filter_warnings(&query, started.total).await;
+    }
     if dry_run {
         service.access().skip_audit();
         return Ok(started?);
@@ -317,6 +330,7 @@ struct StartBody {
     drop_compensations: Option<bool>,
     update_queued_tasks: Option<bool>,
     on_repeat: Option<String>,
+    for_ms: Option<crate::http::Number>,
 }
 
 #[derive(Serialize)]
@@ -327,6 +341,8 @@ struct StartedBody {
     execution_ids: Option<Vec<String>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     prediction: Option<PredictionBody>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -365,7 +381,8 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
     let output = output.map(|Input(output)| output);
     let fields = Fields { action, reason, force, steps, redrive_action, output, signal, payload };
     let on_repeat = body.on_repeat;
-    let target = TargetFields { from_step, version, at, drop_compensations, update_queued_tasks, on_repeat };
+    let for_ms = body.for_ms.map(|ms| ms.0);
+    let target = TargetFields { from_step, version, at, drop_compensations, update_queued_tasks, on_repeat, for_ms };
     let action = fields.into_request(target)?;
     let request = BatchRequest {
         child_workflows: (body.with_children == Some(true)).then(|| service.workflow_patterns()),
@@ -377,7 +394,7 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
         note,
         ..action
     };
-    let pb::StartBatchResponse { batch_id, total, at_least, execution_ids, prediction } =
+    let pb::StartBatchResponse { batch_id, total, at_least, execution_ids, prediction, warnings } =
         start(&service, request).await?;
     let prediction = prediction.map(|pb::BatchPrediction { tested, refusals, needs_consent }| PredictionBody {
         tested,
@@ -386,7 +403,10 @@ async fn start_http(service: Service, call: Call) -> Result<Response> {
     });
     let status = if batch_id.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
     let started = BatchStarted { batch_id, total, at_least };
-    response::json(status, &StartedBody { started, execution_ids: list_ids.then_some(execution_ids), prediction })
+    response::json(
+        status,
+        &StartedBody { started, execution_ids: list_ids.then_some(execution_ids), prediction, warnings },
+    )
 }
 
 async fn start_grpc(service: Service, request: pb::StartBatchRequest) -> Result<pb::StartBatchResponse> {
@@ -403,8 +423,9 @@ async fn start_grpc(service: Service, request: pb::StartBatchRequest) -> Result<
             payload: request.payload.as_ref().map(|payload| grpc::payload("payload", payload, "{}")).transpose()?,
         };
         let pb::StartBatchRequest { from_step, version, at, drop_compensations, update_queued_tasks, .. } = request;
-        let on_repeat = request.on_repeat;
-        let target = TargetFields { from_step, version, at, drop_compensations, update_queued_tasks, on_repeat };
+        let pb::StartBatchRequest { on_repeat, for_ms, .. } = request;
+        let target =
+            TargetFields { from_step, version, at, drop_compensations, update_queued_tasks, on_repeat, for_ms };
         let action = fields.into_request(target)?;
         Ok(BatchRequest {
             query,

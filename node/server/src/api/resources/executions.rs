@@ -113,6 +113,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         "finished_since",
         "compare",
         "partial",
+        "finished_until",
     ];
     let list = &[
         "status",
@@ -136,6 +137,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         "finished_since",
         "compare",
         "partial",
+        "finished_until",
     ];
     registry
         .add_http(&START, start_http)
@@ -197,6 +199,7 @@ fn start_time(at_ms: Option<u64>, after_ms: Option<u64>) -> Result<Option<StartT
     if at_ms.is_some() && after_ms.is_some() {
         return Err(Error::invalid("`start_at_ms` and `start_after_ms` cannot be combined; give one of them"));
     }
+    let at_ms = at_ms.map(|ms| validate::time("start_at_ms", ms)).transpose()?;
     Ok(at_ms.map(StartTime::At).or(after_ms.map(StartTime::After)))
 }
 
@@ -283,6 +286,8 @@ struct PageBody {
     as_of_ms: u64,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     unavailable_shards: Vec<u32>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -303,8 +308,9 @@ async fn list_http(service: Service, call: Call) -> Result<Response> {
     let mut filter: Filter = call.query()?;
     let limit = filter.limit.map(|limit| limit.0);
     let coverage = filter.take_coverage()?;
-    let report = list(&service, filter.list_query()?, limit);
-    let (page, unavailable_shards) = service.engine().report(coverage, report).await?;
+    let query = filter.list_query()?;
+    let (page, unavailable_shards) = service.engine().report(coverage, list(&service, query.clone(), limit)).await?;
+    let warnings = service.filter_warnings(&query, page.executions.len() as u64).await;
     let ExplainedPage { executions, next_cursor, as_of_ms } = page;
     let executions =
         executions.into_iter().map(|(summary, problems)| Ok(SummaryBody { summary, problems: to_json(&problems)? }));
@@ -313,6 +319,7 @@ async fn list_http(service: Service, call: Call) -> Result<Response> {
         next_cursor,
         as_of_ms,
         unavailable_shards,
+        warnings,
     })
 }
 
@@ -334,8 +341,9 @@ async fn list_grpc(service: Service, request: pb::ListExecutionsRequest) -> Resu
     };
     let mut query = filter::from_message(filter, &request.statuses)?;
     (query.filter.cursor, query.oldest_first, query.explain) = (request.cursor, request.oldest_first, request.explain);
-    let report = list(&service, query, request.limit.map(u64::from));
+    let report = list(&service, query.clone(), request.limit.map(u64::from));
     let (page, unavailable_shards) = service.engine().report(Coverage::of_flag(request.partial), report).await?;
+    let warnings = service.filter_warnings(&query, page.executions.len() as u64).await;
     let message = |(summary, problems)| Ok(pb::ExecutionSummary { problems, ..state::summary(&summary)? });
     let executions = page.executions.into_iter().map(message).collect::<Result<_>>()?;
     Ok(pb::ListExecutionsResponse {
@@ -343,6 +351,7 @@ async fn list_grpc(service: Service, request: pb::ListExecutionsRequest) -> Resu
         next_cursor: page.next_cursor,
         as_of_ms: page.as_of_ms,
         unavailable_shards,
+        warnings,
     })
 }
 
@@ -351,7 +360,8 @@ pub(crate) async fn count(
     query: ExecutionQuery,
     by: GroupBy,
 ) -> Result<pb::CountExecutionsResponse> {
-    Ok(service.engine().count_groups(&service.scoped_query(query).await?, by).await?)
+    let counted = service.engine().count_groups(&service.scoped_query(query.clone()).await?, by).await?;
+    Ok(pb::CountExecutionsResponse { warnings: service.filter_warnings(&query, counted.count).await, ..counted })
 }
 
 async fn count_http(service: Service, call: Call) -> Result<Response> {
@@ -368,6 +378,9 @@ async fn count_http(service: Service, call: Call) -> Result<Response> {
     }
     if !unavailable_shards.is_empty() {
         body["unavailable_shards"] = unavailable_shards.into();
+    }
+    if !counted.warnings.is_empty() {
+        body["warnings"] = counted.warnings.into();
     }
     if !by.is_empty() {
         body["groups"] = to_json(&counted.groups)?.into();

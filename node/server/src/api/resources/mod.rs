@@ -32,6 +32,7 @@ mod queues;
 mod replies;
 mod reruns;
 mod restore;
+mod retention;
 pub(crate) mod runs;
 mod schedules;
 pub(crate) mod signals;
@@ -67,6 +68,7 @@ pub(crate) fn all() -> Registry<Service> {
     problems::register(&mut registry);
     inspection::register(&mut registry);
     effects::register(&mut registry);
+    retention::register(&mut registry);
     caller::register(&mut registry);
     versions::register(&mut registry);
     migrations::register(&mut registry);

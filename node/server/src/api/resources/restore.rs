@@ -57,7 +57,7 @@ pub(super) fn register_without_data(registry: &mut Registry<EmptyNode>) {
 }
 
 async fn select(settings: &BackupSettings, request: &pb::RestoreClusterRequest) -> Result<Selection> {
-    let at_ms = request.at.as_deref().map(|at| time_ms("at", at)).transpose()?;
+    let at_ms = request.at.as_deref().map(|at| crate::api::validate::time("at", time_ms("at", at)?)).transpose()?;
     let catalog = Catalog(settings.target(target(&request.target))?);
     Ok(catalog.select(request.backup_id.as_deref(), request.cluster.as_deref(), at_ms).await?)
 }

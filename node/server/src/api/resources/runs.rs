@@ -218,6 +218,10 @@ impl Serialize for ShownEvent {
         if let Some(fields) = event.as_object_mut() {
             fields.retain(|name, _| !["input", "output", "items", "payload"].contains(&name.as_str()));
         }
+        // The spec of a function's step has an excerpt and a digest of its input.
+        if let Some(spec) = event.get_mut("spec").and_then(serde_json::Value::as_object_mut) {
+            spec.retain(|name, _| !["excerpt", "digest"].contains(&name.as_str()));
+        }
         event.serialize(serializer)
     }
 }

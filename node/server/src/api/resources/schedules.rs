@@ -196,7 +196,8 @@ async fn trigger(service: Service, request: pb::TriggerScheduleRequest) -> Resul
 }
 
 async fn backfill(service: Service, request: pb::BackfillScheduleRequest) -> Result<pb::BackfillScheduleResponse> {
-    let period = filter::time_ms("from", &request.from)?..filter::time_ms("to", &request.to)?;
+    let time_ms = |field, text| validate::time(field, filter::time_ms(field, text)?);
+    let period = time_ms("from", &request.from)?..time_ms("to", &request.to)?;
     let live = if request.keep_live() { LiveOccurrences::Keep } else { LiveOccurrences::BufferOne };
     let id = &request.schedule_id;
     let queued = service.engine().backfill_schedule_with(id, period, live, &|name| service.sees(name)).await;
@@ -204,7 +205,9 @@ async fn backfill(service: Service, request: pb::BackfillScheduleRequest) -> Res
 }
 
 async fn preview(service: Service, request: pb::PreviewScheduleRequest) -> Result<pb::PreviewScheduleResponse> {
-    Ok(service.engine().preview_schedule(&request)?)
+    let mut preview = service.engine().preview_schedule(&request)?;
+    preview.warnings.extend(request.after_ms.and_then(|ms| workflow::internal::seconds_mistake("after_ms", ms)));
+    Ok(preview)
 }
 
 /// An empty version or fairness key is valid, and stands for the default.

@@ -6,6 +6,7 @@ use crate::api::{Registry, Service};
 use crate::auth::Right;
 use crate::error::Result;
 use crate::operation::{Payloads, Permission, Spec};
+use crate::telemetry::gauges::file_bytes;
 
 const GET: Spec = Spec {
     id: "getUsage",
@@ -25,5 +26,9 @@ pub(super) fn register(registry: &mut Registry<Service>) {
 async fn get(service: Service, _: pb::GetUsageRequest) -> Result<pb::Usage> {
     let mut usage = service.engine().usage().await?;
     usage.workflows.retain(|one| service.sees(&one.workflow));
+    if let Some(directory) = service.node().data_dir.as_ref().filter(|_| service.sees_all_workflows()) {
+        usage.node_log_bytes = Some(file_bytes(&directory.join("log")));
+        usage.node_state_bytes = Some(file_bytes(&directory.join("state")));
+    }
     Ok(usage)
 }

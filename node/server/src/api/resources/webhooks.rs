@@ -119,10 +119,13 @@ async fn create(service: Service, request: pb::CreateWebhookRequest) -> Result<p
             Some(_) => Err(conflict(name, "already exists; choose another name, or update that webhook")),
             None => Ok(record.clone()),
         };
+        if request.dry_run {
+            return try_write(&service, name, insert).await;
+        }
         let webhook = write(&service, name, insert).await;
         webhook.map(|webhook| pb::Webhook { secret: request.secret.is_none().then_some(secret), ..webhook })
     };
-    service.access().audit(&change, created.await)
+    audited(&service, (!request.dry_run).then_some(change), created.await)
 }
 
 async fn list(service: Service, request: pb::ListWebhooksRequest) -> Result<pb::ListWebhooksResponse> {
@@ -157,9 +160,18 @@ async fn update(service: Service, request: pb::UpdateWebhookRequest) -> Result<p
             let id_patterns = service.id_patterns().unwrap_or(old.id_patterns);
             Ok(WebhookRecord { settings: Some(settings.clone()), id_patterns, ..old })
         };
-        write(&service, name, replace).await
+        if request.dry_run { try_write(&service, name, replace).await } else { write(&service, name, replace).await }
     };
-    service.access().audit(&change, updated.await)
+    audited(&service, (!request.dry_run).then_some(change), updated.await)
+}
+
+/// A dry run has no change to record.
+fn audited(service: &Service, change: Option<Change>, result: Result<pb::Webhook>) -> Result<pb::Webhook> {
+    let Some(change) = change else {
+        service.access().skip_audit();
+        return result;
+    };
+    service.access().audit(&change, result)
 }
 
 async fn rotate(service: Service, request: pb::RotateWebhookSecretRequest) -> Result<pb::Webhook> {
@@ -225,13 +237,25 @@ async fn write(
     name: &str,
     change: impl Fn(Option<&Webhook>, u64) -> Result<WebhookRecord>,
 ) -> Result<pb::Webhook> {
-    let checked = |old: Option<&Webhook>, now_ms: u64| {
-        let new = change(old, now_ms)?;
-        let key = Scheme::of(&new.settings.clone().unwrap_or_default()).and_then(|scheme| scheme.key(&new.secret));
-        key.map(|_| Some(new)).map_err(Error::invalid)
-    };
+    let checked = |old: Option<&Webhook>, now_ms: u64| with_valid_secret(change(old, now_ms)?).map(Some);
     let record = service.engine().change_webhook(name, checked).await?;
     Ok(view(service, name, &record.unwrap_or_default()))
+}
+
+/// The dry run of [`write`].
+async fn try_write(
+    service: &Service,
+    name: &str,
+    change: impl Fn(Option<&Webhook>, u64) -> Result<WebhookRecord>,
+) -> Result<pb::Webhook> {
+    let old = service.engine().webhook(name).await?;
+    let record = change(old.as_deref(), service.engine().webhook_time_ms()?)?;
+    Ok(view(service, name, &with_valid_secret(record)?))
+}
+
+fn with_valid_secret(record: WebhookRecord) -> Result<WebhookRecord> {
+    let key = Scheme::of(&record.settings.clone().unwrap_or_default()).and_then(|scheme| scheme.key(&record.secret));
+    key.map(|_| record).map_err(Error::invalid)
 }
 
 async fn check_settings(service: &Service, settings: Option<pb::WebhookSettings>) -> Result<pb::WebhookSettings> {

@@ -122,6 +122,7 @@ async fn list_http(service: Service, call: Call) -> Result<Response> {
             "recent_failures": worker.recent_failures, "drained": worker.drained,
         });
         worker.sdk.into_iter().for_each(|sdk| entry["sdk"] = sdk.into());
+        worker.slots.into_iter().for_each(|slots| entry["slots"] = slots.into());
         entry
     };
     response::ok(&json!({"workers": Vec::from_iter(service.engine().worker_reports().await?.into_iter().map(entry))}))

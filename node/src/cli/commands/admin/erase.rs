@@ -65,6 +65,7 @@ impl RemoteCommand for Erase {
         {
             output
                 .note(format_args!("backups still hold the data that was deleted since {}", time::seconds(oldest_ms)));
+            output.note("a bucket with versioning keeps pruned backups too, until its noncurrent versions expire");
         }
         Ok(())
     }

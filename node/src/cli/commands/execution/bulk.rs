@@ -30,8 +30,8 @@ const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(50), Duration
 #[command(next_help_heading = "Batch options")]
 pub(crate) struct BulkOptions {
     /// Act on all matching executions. Keys: status, workflow, version, schedule, since, until, attention, problem,
-    /// error_code, parent, id_prefix, step, finished_since and attr.NAME; values and comparisons as in `list`. In an
-    /// attribute's value, write `,,` for a comma that is followed by `NAME=`.
+    /// error_code, parent, id_prefix, step, finished_since, finished_until and attr.NAME; values and comparisons as in
+    /// `list`. In an attribute's value, write `,,` for a comma that is followed by `NAME=`.
     #[arg(long, value_name = "KEY=VALUE,…", value_parser = filter::parse)]
     filter: Vec<filter::Conditions>,
     /// Do not ask for confirmation.
@@ -94,6 +94,8 @@ pub(crate) struct BulkAction<'a> {
     pub(crate) from_step: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) on_repeat: Option<OnRepeat>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) for_ms: Option<u64>,
     #[serde(flatten)]
     pub(crate) migration: Option<MigrationTarget<'a>>,
     /// Only a preview takes this field and the next.
@@ -171,6 +173,7 @@ impl BulkOptions {
         // Count the matches with a dry run, which is safe to retry.
         let counted = client.send(&batch(&request, Idempotency::Idempotent)).await?;
         let found: BatchStarted = counted.read()?;
+        output.warnings_of(&counted);
         if found.total == 0 && !found.at_least {
             match remote.output {
                 OutputFormat::Table => output.line(wording::no_executions()),
@@ -252,7 +255,7 @@ impl BulkOptions {
 
 /// The confirmation prompt, such as `Cancel 120 executions?`.
 fn question(action: &BulkAction<'_>, found: &BatchStarted) -> String {
-    let name = action.action.trim_end_matches("_now");
+    let name = if action.for_ms == Some(0) { "release" } else { action.action.trim_end_matches("_now") };
     let verb = name[..1].to_uppercase() + &name[1..];
     let with = match (action.force, action.signal) {
         _ if action.with_children => " and all descendants".to_owned(),

@@ -10,6 +10,7 @@ use orbit_server::internal::create_private_dir;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use workflow::internal::seconds_mistake;
 
 use super::export::{DefinitionCache, HistoryExport};
 use super::{history, list};
@@ -102,6 +103,9 @@ impl RemoteCommand for Export {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         // Fail before the first file if the node is too old.
+        if let Some(mistake) = self.finished_since.and_then(|ms| seconds_mistake("--finished-since", ms)) {
+            output.note(format_args!("warning: {mistake}"));
+        }
         let probe = Call::get(["v1", "executions"]).query("finished_since", Some(0)).query("limit", Some(1));
         client.send(&probe).await.map_err(|error| Error::from(error).with_upgrade_hint("finished_since"))?;
         let without_payloads = self.omit_payloads || client.has_hidden_payloads().await;

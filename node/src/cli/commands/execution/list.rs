@@ -16,8 +16,8 @@ use crate::cli::output::{Output, OutputFormat, table, time, wording};
 #[derive(Debug, clap::Args)]
 #[command(after_help = help::LIST)]
 pub(crate) struct List {
-    /// Filter by status: running, paused, completed, failed, cancelled, timed_out or continued. Repeat it, or use
-    /// commas, to match any of several.
+    /// Filter by the status of the latest run: running, paused, completed, failed, cancelled or timed_out. Repeat it,
+    /// or use commas, to match any of several. `continued` is accepted, but normally matches nothing.
     #[arg(long, value_delimiter = ',')]
     status: Vec<String>,
     /// Filter by workflow name.
@@ -65,6 +65,9 @@ pub(crate) struct List {
     /// Only executions that ended at or after this time.
     #[arg(long, value_name = "TIME", value_parser = values::moment)]
     finished_since: Option<String>,
+    /// Only executions that ended before this time.
+    #[arg(long, value_name = "TIME", value_parser = values::moment)]
+    finished_until: Option<String>,
     /// List the oldest executions first.
     #[arg(long)]
     oldest_first: bool,
@@ -143,7 +146,7 @@ struct GroupCount {
 
 impl List {
     /// The filters that have no index. With them, the node may return short or empty pages.
-    fn unindexed_filters(&self) -> [(&'static str, Option<&str>); 6] {
+    fn unindexed_filters(&self) -> [(&'static str, Option<&str>); 7] {
         [
             ("problem", self.problem.as_deref().or(self.stuck.then_some("stuck"))),
             ("error_code", self.error_code.as_deref()),
@@ -151,6 +154,7 @@ impl List {
             ("id_prefix", self.id_prefix.as_deref()),
             ("step", self.step.as_deref()),
             ("finished_since", self.finished_since.as_deref()),
+            ("finished_until", self.finished_until.as_deref()),
         ]
     }
 
@@ -240,10 +244,12 @@ impl List {
         if self.count || !self.group_by.is_empty() {
             let fields = (!self.group_by.is_empty()).then(|| self.group_by.join(","));
             let response = report.send(&self.call("executions:count", None).query("group_by", fields)).await?;
+            output.warnings_of(&response);
             return self.remote.show(&response, output, print_counts);
         }
         let limit = self.limit.or(self.all.then_some(PAGE_SIZE_MAX));
         let response = self.page(report, self.cursor.as_ref(), limit).await?;
+        output.warnings_of(&response);
         let compares = self.attributes.iter().any(|(name, _)| name.contains('.'));
         if !self.all && !compares && self.unindexed_filters().iter().all(|(_, value)| value.is_none()) {
             match self.remote.output {

@@ -25,6 +25,7 @@ pub(crate) mod replay;
 mod reply;
 pub(crate) mod rerun;
 pub(crate) mod resume;
+pub(crate) mod retain;
 pub(crate) mod settle;
 pub(crate) mod show;
 pub(crate) mod signal;

@@ -112,7 +112,9 @@ impl RemoteCommand for Problems {
             .query("workflow", self.workflow.as_ref())
             .query("failed_since_ms", self.failed_since);
         let report = self.partial.report(client, &self.remote);
-        self.remote.show(&report.send(&call).await?, output, print)?;
+        let response = report.send(&call).await?;
+        output.warnings_of(&response);
+        self.remote.show(&response, output, print)?;
         report.finish()
     }
 }

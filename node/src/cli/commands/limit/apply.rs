@@ -15,7 +15,7 @@ use super::{DRY_RUN_NOTE, SetRequest};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
-use crate::cli::commands::apply::{Document, Files, send_each};
+use crate::cli::commands::apply::{Document, Files, Replaceable, send_each};
 use crate::cli::output::Output;
 
 const FIELDS: [&str; 16] = [
@@ -146,7 +146,9 @@ impl Document for LimitDocument {
     fn invalid(location: String, why: String) -> Error {
         Error::InvalidLimit { location, why }
     }
+}
 
+impl Replaceable for LimitDocument {
     fn outcome(response: &Response) -> Result<(String, Vec<String>), client::Error> {
         response.read().map(|LimitChange { outcome, warnings, .. }| (outcome, warnings))
     }

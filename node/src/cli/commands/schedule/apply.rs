@@ -13,7 +13,7 @@ use super::settings::{OVERLAP_POLICIES, Settings};
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
-use crate::cli::commands::apply::{Document, Files, send_each};
+use crate::cli::commands::apply::{Document, Files, Replaceable, send_each};
 use crate::cli::output::Output;
 
 const EXAMPLES: &str = "\
@@ -87,7 +87,9 @@ impl Document for Settings {
     fn invalid(location: String, why: String) -> Error {
         Error::InvalidSchedule { location, why }
     }
+}
 
+impl Replaceable for Settings {
     fn outcome(response: &Response) -> Result<(String, Vec<String>), client::Error> {
         response.read().map(|Schedule { change, warnings, .. }| (change.unwrap_or_default(), warnings))
     }

@@ -2,6 +2,7 @@
 
 use orbit_client::{Call, Client, Response};
 
+mod apply;
 mod create;
 mod delete;
 mod deliveries;
@@ -38,6 +39,7 @@ subcommands! {
     #[command(alias = "describe", alias = "get")]
     Show(show::Show),
     Update(update::Update),
+    Apply(apply::Apply),
     Rotate(rotate::Rotate),
     Delete(delete::Delete),
     Deliveries(deliveries::Deliveries),

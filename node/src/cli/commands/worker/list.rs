@@ -30,7 +30,7 @@ impl RemoteCommand for Workers {
 fn print(output: &mut Output, response: Response) {
     let drained = response.workers.iter().filter(|worker| worker.drained);
     let drained: Vec<_> = drained.map(|worker| worker.summary.worker_id.clone()).collect();
-    let row = |Worker { summary: worker, recent_results, recent_failures, .. }| {
+    let row = |Worker { summary: worker, recent_results, recent_failures, slots, .. }| {
         // An empty column is omitted, so a pipe gets the columns of earlier releases.
         let failed = (recent_failures * 100).checked_div(recent_results).filter(|_| wording::is_for_terminal());
         vec![
@@ -38,6 +38,7 @@ fn print(output: &mut Output, response: Response) {
             worker.runtime,
             if worker.online { "yes" } else { "no" }.to_owned(),
             worker.sessions.to_string(),
+            slots.filter(|_| wording::is_for_terminal()).map(|slots| slots.to_string()).unwrap_or_default(),
             worker.in_flight.to_string(),
             failed.map_or_else(String::new, |percent| format!("{percent}% of {recent_results}")),
             if worker.last_seen_ms == 0 && !worker.online && worker.in_flight == 0 {
@@ -49,7 +50,7 @@ fn print(output: &mut Output, response: Response) {
         ]
     };
     let rows = response.workers.into_iter().map(row).collect();
-    let headings = ["WORKER", "RUNTIME", "ONLINE", "SESSIONS", "IN FLIGHT", "FAILED", "LAST SEEN", "TASKS"];
+    let headings = ["WORKER", "RUNTIME", "ONLINE", "SESSIONS", "SLOTS", "IN FLIGHT", "FAILED", "LAST SEEN", "TASKS"];
     table::print(output, &headings, rows, &wording::no_workers());
     for id in drained {
         output.note(format_args!("{id} is drained; `orbit worker drain {id} --undo` gives it tasks again"));

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
-use crate::cli::output::{Output, table, time};
+use crate::cli::output::{Output, table, time, wording};
 
 /// Show the starts, failures, durations and deployments of a workflow over time.
 #[derive(Debug, clap::Args)]
@@ -34,6 +34,8 @@ struct Interval {
     started: u64,
     completed: u64,
     failed: u64,
+    #[serde(default)]
+    cancelled: u64,
     failed_attempts: u64,
     duration_p50_ms: Option<u64>,
     duration_p95_ms: Option<u64>,
@@ -65,15 +67,18 @@ fn print(output: &mut Output, Response { interval_ms, intervals, deployments }: 
         let deployed = deployments.iter().filter(|one| span.contains(&one.deployed_at_ms));
         let versions: Vec<_> = deployed.map(|one| one.version.as_str()).collect();
         let counts = [interval.started, interval.completed, interval.failed, interval.failed_attempts];
-        if counts != [0; 4] || !versions.is_empty() {
+        // An empty column is omitted, so a pipe gets the columns of earlier releases.
+        let cancelled = wording::is_for_terminal().then_some(interval.cancelled);
+        if counts != [0; 4] || cancelled > Some(0) || !versions.is_empty() {
             let mut row = vec![time::seconds(interval.start_ms)];
             row.extend(counts.map(|count| count.to_string()));
+            row.push(cancelled.map(|count| count.to_string()).unwrap_or_default());
             let durations = [interval.duration_p50_ms, interval.duration_p95_ms];
             row.extend(durations.map(|ms| ms.map(workflow::case::duration).unwrap_or_default()));
             row.push(versions.join(", "));
             rows.push(row);
         }
     }
-    let headings = ["FROM", "STARTED", "COMPLETED", "FAILED", "FAILED ATTEMPTS", "P50", "P95", "DEPLOYED"];
+    let headings = ["FROM", "STARTED", "COMPLETED", "FAILED", "FAILED ATTEMPTS", "CANCELLED", "P50", "P95", "DEPLOYED"];
     table::print(output, &headings, rows, "No activity in this period.");
 }

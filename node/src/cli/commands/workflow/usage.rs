@@ -19,6 +19,8 @@ pub(crate) struct Usage {
 struct Report {
     workflows: Vec<Share>,
     at_least: bool,
+    node_log_bytes: Option<u64>,
+    node_state_bytes: Option<u64>,
 }
 
 #[derive(Deserialize)]
@@ -40,6 +42,13 @@ impl RemoteCommand for Usage {
         self.remote.show(&client.send(&Call::get(["v1", "usage"])).await?, output, |output, report: Report| {
             let headings = ["WORKFLOW", "STORED", "EXECUTIONS", "OPEN", "QUEUED TASKS"];
             table::print(output, &headings, report.workflows.into_iter().map(row).collect(), "no executions");
+            if let Some((log, state)) = report.node_log_bytes.zip(report.node_state_bytes) {
+                output.note(format_args!(
+                    "this node's disk holds {} of state and {} of Raft logs",
+                    size(state),
+                    size(log)
+                ));
+            }
             if report.at_least {
                 output.note("the scan stopped early, so these numbers are lower bounds");
             }

@@ -6,7 +6,7 @@
   import ActionButton from "./ActionButton.svelte";
   import { suggestedAction } from "./rules";
 
-  const KINDS = ["retry", "rerun", "signal", "migrate", "pause", "cancel", "delete"] as const;
+  const KINDS = ["retry", "rerun", "signal", "migrate", "pause", "cancel", "retain", "delete"] as const;
 
   const run = getRun();
   const suggested = $derived(suggestedAction(run.explanation)?.kind);

@@ -20,6 +20,7 @@
     migrate: "Migrate",
     stay: "Keep current version",
     rerun: "Rerun",
+    retain: "Retain",
   };
 
   let { action, primary = false }: { action: Action; primary?: boolean } = $props();

@@ -8,6 +8,7 @@
   import MigrateDialog from "./MigrateDialog.svelte";
   import RedriveDialog from "./RedriveDialog.svelte";
   import RerunDialog from "./RerunDialog.svelte";
+  import RetainDialog from "./RetainDialog.svelte";
   import RetryNowDialog from "./RetryNowDialog.svelte";
   import { isDeferredResult, isRedrive } from "./rules";
   import SignalDialog from "./SignalDialog.svelte";
@@ -24,6 +25,8 @@
   <SignalDialog initial={run.action?.signal} wait={run.action?.wait} {onclose} />
 {:else if kind === "migrate"}
   <MigrateDialog {onclose} />
+{:else if kind === "retain"}
+  <RetainDialog {onclose} />
 {:else if kind === "stay"}
   <StayDialog {onclose} />
 {:else if kind === "rerun"}

@@ -18,6 +18,7 @@ export interface Action {
     | "end_attempt"
     | "migrate"
     | "stay"
+    | "retain"
     | "rerun";
   /** The only unit to redrive, the step to rerun from, or the deferred task. */
   unit?: UnitSummary;
@@ -37,7 +38,7 @@ export function isDeferredResult(kind: Action["kind"]): kind is DeferredKind {
 
 export function operationOf({ kind }: Action): string {
   if (kind === "migrate" || kind === "stay") return "migrateExecution";
-  if (kind === "rerun") return "rerunExecution";
+  if (kind === "rerun" || kind === "retain") return `${kind}Execution`;
   if (isDeferredResult(kind)) return kind === "complete_task" ? "completeDeferred" : "failDeferred";
   return isRedrive(kind) || kind === "retry_now" || kind === "end_attempt" ? "redrive" : kind;
 }
@@ -62,7 +63,7 @@ export function isPossible(action: Action, explanation: Explanation): boolean {
   if (action.kind === "end_attempt")
     return unfinished && action.unit?.status === "DISPATCHED" && !isActivation(action.unit.key);
   if (action.kind === "rerun") return !unfinished && (!action.unit || canRerunFrom(action.unit.key));
-  return action.kind === "delete" ? !unfinished : unfinished;
+  return action.kind === "delete" || action.kind === "retain" ? !unfinished : unfinished;
 }
 
 function canRerunFrom(key: string): boolean {

@@ -11,7 +11,8 @@ export function loadSpec(run: Run, unit: () => UnitSummary): Resource<StepSpec |
   const { key, first_seq } = $derived(unit());
   return resource(async (signal) => {
     if (!isAddedStep(key)) return undefined;
-    const query = { unit: key, limit: 1, omit_payloads: true };
+    // The excerpt counts as a payload.
+    const query = { unit: key, limit: 1 };
     const find = async (from: number): Promise<StepSpec | undefined> => {
       const { events, next } = await run.get<HistoryPage>("history", { ...query, from }, signal);
       return !events.length && next ? find(next) : events.at(0)?.spec;

@@ -18,6 +18,7 @@
       series: [
         { field: "started", label: "Started", tone: "info" },
         { field: "completed", label: "Completed", tone: "ok" },
+        { field: "cancelled", label: "Cancelled", tone: "neutral" },
       ],
     },
     {

@@ -225,6 +225,9 @@ fn print_facts(output: &mut Output, state: &State, notes: &RunNotes, payload_max
 
 /// Says what a finished execution has left to others. Piped stdout is stable, so this goes to stderr.
 fn note_leftovers(output: &mut Output, notes: &RunNotes) {
+    if let Some(until_ms) = notes.retained_until_ms {
+        output.note(format_args!("this execution is retained until {}", time::seconds(until_ms)));
+    }
     if let Some(id) = &notes.superseded_by {
         output.note(format_args!("warning: this execution is superseded by {id}"));
     }

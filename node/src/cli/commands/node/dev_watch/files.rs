@@ -1,6 +1,6 @@
 //! The workflow documents below a directory.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -32,7 +32,7 @@ impl Files {
     /// Loads the saved files. Returns true if a document may have changed.
     pub(super) fn scan(&mut self) -> bool {
         let (mut stamps, known) = (Stamps::new(), self.documents.len());
-        collect(&self.directory, &mut stamps);
+        collect(&self.directory, &mut stamps, &mut HashSet::new());
         self.documents.retain(|path, _| stamps.contains_key(path));
         self.loaded.retain(|path, _| stamps.contains_key(path));
         let mut has_changed = self.documents.len() != known;
@@ -86,15 +86,21 @@ fn may_be_workflow(path: &Path) -> bool {
     !matches!(source::read(path), Ok(Ok(text)) if !text.contains("steps"))
 }
 
-/// Symbolic links to directories are not followed, because they may form a cycle.
-fn collect(directory: &Path, stamps: &mut Stamps) {
-    for entry in std::fs::read_dir(directory).into_iter().flatten().flatten() {
+/// Each directory is visited once, however many symbolic links lead to it.
+fn collect(directory: &Path, stamps: &mut Stamps, visited: &mut HashSet<PathBuf>) {
+    if !directory.canonicalize().is_ok_and(|real| visited.insert(real)) {
+        return;
+    }
+    let mut entries = Vec::from_iter(std::fs::read_dir(directory).into_iter().flatten().flatten());
+    // The same path must lead to a file in every scan.
+    entries.sort_by_key(std::fs::DirEntry::file_name);
+    for entry in entries {
         let (path, name) = (entry.path(), entry.file_name());
         if name.as_encoded_bytes().starts_with(b".") || SKIPPED.iter().any(|skipped| name == *skipped) {
             continue;
         }
-        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-            collect(&path, stamps);
+        if path.is_dir() {
+            collect(&path, stamps, visited);
         } else if source::format(&path).is_some()
             && !source::is_test_file(&path)
             && !name.as_encoded_bytes().ends_with(b".schema.json")

@@ -1,0 +1,112 @@
+//! Finds the conditions of a filter that probably do not mean what the caller wants.
+
+use std::collections::BTreeMap;
+
+use workflow::definition::AttributeKind;
+use workflow::internal::{nearest_name, parse_rfc3339_ms, seconds_mistake};
+
+use super::EngineCore;
+use crate::api::query::ExecutionQuery;
+use crate::error::Result;
+use crate::storage::search_index::SCHEDULE_ATTRIBUTE;
+
+/// With more versions to examine, the attributes of a filter are not checked.
+const DEFINITIONS_MAX: usize = 200;
+
+/// For each attribute, the types that the selected versions give it.
+type Declared = BTreeMap<String, Vec<AttributeKind>>;
+
+impl EngineCore {
+    /// A message for each time in a filter that is probably in seconds.
+    pub async fn times_in_seconds(&self, query: &ExecutionQuery) -> Result<Vec<String>> {
+        let times = [
+            ("since", query.filter.since_ms),
+            ("until", query.filter.until_ms),
+            ("finished_since", query.conditions.finished_since_ms),
+            ("finished_until", query.conditions.finished_until_ms),
+        ];
+        let mut found = Vec::from_iter(times.into_iter().filter_map(|(field, ms)| seconds_mistake(field, ms?)));
+        for (key, operand) in attribute_conditions(query) {
+            let Some(mistake) = operand.parse().ok().and_then(|ms| seconds_mistake(&format!("attr.{key}"), ms)) else {
+                continue;
+            };
+            let declared = self.declared_attributes(query).await?.unwrap_or_default();
+            let kinds = declared.get(key.split('.').next().unwrap_or_default());
+            let is_time = kinds.is_some_and(|kinds| kinds.iter().all(|kind| *kind == AttributeKind::Time));
+            found.extend(is_time.then_some(mistake));
+        }
+        Ok(found)
+    }
+
+    /// A message for each condition that no execution of a deployed workflow can meet.
+    pub async fn unmet_conditions(&self, query: &ExecutionQuery) -> Result<Vec<String>> {
+        if let Some(name) = &query.filter.workflow {
+            let names = self.selectable_workflows(query).await?;
+            if !names.contains(name) {
+                return Ok(vec![format!("there is no workflow `{name}`{}", suggestion(name, &names))]);
+            }
+            let versions = self.router()?.definitions.version_names(name)?;
+            if let Some(version) = query.filter.version.as_ref().filter(|version| !versions.contains(version)) {
+                return Ok(vec![format!("the workflow `{name}` has no version `{version}`")]);
+            }
+        }
+        let conditions = attribute_conditions(query);
+        let declared = if conditions.is_empty() { None } else { self.declared_attributes(query).await? };
+        let Some(declared) = declared else { return Ok(Vec::new()) };
+        Ok(conditions.iter().filter_map(|(key, operand)| mismatch(key, operand, &declared)).collect())
+    }
+
+    async fn selectable_workflows(&self, query: &ExecutionQuery) -> Result<Vec<String>> {
+        match &query.workflows {
+            Some(names) => Ok(names.clone()),
+            None => self.workflow_names().await,
+        }
+    }
+
+    async fn declared_attributes(&self, query: &ExecutionQuery) -> Result<Option<Declared>> {
+        let definitions = &self.router()?.definitions;
+        let mut names = self.selectable_workflows(query).await?;
+        names.retain(|name| query.filter.workflow.as_ref().is_none_or(|wanted| wanted == name));
+        let mut versions = Vec::new();
+        for name in &names {
+            versions.extend(definitions.version_names(name)?.into_iter().map(|version| (name, version)));
+        }
+        if versions.len() > DEFINITIONS_MAX {
+            return Ok(None);
+        }
+        let mut declared = Declared::new();
+        for (name, version) in versions {
+            for (attribute, spec) in &definitions.resolve(name, Some(&version)).await?.attributes {
+                declared.entry(attribute.clone()).or_default().push(spec.kind);
+            }
+        }
+        Ok(Some(declared))
+    }
+}
+
+/// Each `NAME` or `NAME.OPERATOR`, with its operand.
+fn attribute_conditions(query: &ExecutionQuery) -> Vec<(String, String)> {
+    let equal = query.filter.attributes.clone().into_iter().filter(|(name, _)| name != SCHEDULE_ATTRIBUTE);
+    equal.chain(query.conditions.comparisons.iter().map(|comparison| comparison.to_pair())).collect()
+}
+
+fn suggestion<'a>(written: &str, known: impl IntoIterator<Item = &'a String>) -> String {
+    let nearest = nearest_name(written, known.into_iter().map(String::as_str));
+    nearest.map(|name| format!("; did you mean `{name}`?")).unwrap_or_default()
+}
+
+fn mismatch(key: &str, operand: &str, declared: &Declared) -> Option<String> {
+    let (name, operator) = key.split_once('.').unwrap_or((key, ""));
+    let Some(kinds) = declared.get(name) else {
+        return Some(format!("no selected workflow has the attribute `{name}`{}", suggestion(name, declared.keys())));
+    };
+    let is_number = operand.parse::<f64>().is_ok() || parse_rfc3339_ms(operand).is_some();
+    let fits = |kind: &AttributeKind| match kind {
+        AttributeKind::String => ["", "prefix"].contains(&operator),
+        AttributeKind::Boolean => operator.is_empty() && ["true", "false"].contains(&operand),
+        AttributeKind::Integer | AttributeKind::Number | AttributeKind::Time => operator != "prefix" && is_number,
+    };
+    let kind = format!("{:?}", kinds.last()?).to_lowercase();
+    (!kinds.iter().any(fits))
+        .then(|| format!("`attr.{key}={operand}` never matches, because `{name}` has the type {kind}"))
+}
