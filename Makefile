@@ -1,7 +1,7 @@
 # The targets call the scripts in scripts/ and ci/. On a fresh machine, `make demo` and `make test` need only rustup.
 SHELL := bash
 .DEFAULT_GOAL := help
-.PHONY: help demo install traces test quick try smoke check run-parts advisories fix generate docs bench chaos long package dist version clean
+.PHONY: help demo install traces test quick try smoke check run-parts advisories fix generate docs bench chaos long nightly package dist version clean
 
 help: ## list the targets
 	@grep -hE '^[a-z]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/^([a-z]+):.*## /\1\t/' | expand -t 10
@@ -58,6 +58,9 @@ chaos: ## inject faults into real clusters for 15 minutes, with a report per run
 
 long: ## run the long suite PART=name and write docs/runs/name.json; without PART, list the suites
 	@scripts/long $(PART)
+
+nightly: ## run the long suite PART=name with the seeds of the nightly run RUN=number
+	@ci/nightly "$(PART)" "$(RUN)"
 
 package: ## build a .deb, a tar archive and a symbol file; DIST=directory, PGO=1
 	@scripts/package

@@ -35,7 +35,7 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: make long PART=${{ matrix.part }} MINUTES=60
+      - run: make nightly PART=${{ matrix.part }} RUN=${{ github.run_number }}
       - uses: actions/upload-artifact@v4
         if: ${{ !cancelled() }}
         with:
