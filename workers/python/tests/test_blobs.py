@@ -205,3 +205,29 @@ def test_generated_types_describe_the_content():
     fields = "file: &blob {type: object, required: [$blob]}, text: {anyOf: [{type: string}, *blob]}"
     module = contracts.generate(["tasks: {a: {input: {type: object, properties: {" + fields + "}}}}"])
     assert "file: NotRequired[bytes]" in module and "text: NotRequired[str]" in module
+
+
+def test_a_folder_without_its_marker_is_unavailable(tmp_path):
+    marker = tmp_path / ".mounted"
+    blobs = Blobs(FolderStore(tmp_path, marker=marker.name), retry_for=0)
+    with pytest.raises(OrbitError, match=r"BLOB_UNAVAILABLE.*\.mounted is missing"):
+        blobs.save(FILE)
+    assert list(tmp_path.iterdir()) == []
+
+    marker.touch()
+    reference = blobs.save(FILE)
+    assert blobs.load(reference) == FILE
+    (tmp_path / reference["$blob"]).unlink()
+    with pytest.raises(OrbitError, match="BLOB_MISSING"):
+        blobs.load(reference)
+    marker.unlink()
+    with pytest.raises(OrbitError, match="BLOB_UNAVAILABLE"):
+        blobs.load(reference)
+
+
+def test_a_share_that_goes_during_a_write_fails_it(tmp_path, monkeypatch):
+    marker = tmp_path / ".mounted"
+    marker.touch()
+    monkeypatch.setattr("os.fsync", lambda _: marker.unlink(missing_ok=True))
+    with pytest.raises(OrbitError, match="BLOB_UNAVAILABLE"):
+        Blobs(FolderStore(tmp_path, marker=marker.name), retry_for=0).save(FILE)

@@ -1,5 +1,6 @@
 export { type BlobRef, isBlobRef } from "./blobs/reference.js";
 export { type BlobStore, FolderStore, type S3Api, S3Store } from "./blobs/stores.js";
+export type { FolderStoreOptions, S3StoreOptions } from "./blobs/stores.js";
 export { type BlobOptions, Blobs } from "./blobs/transfer.js";
 export { Client } from "./client.js";
 export type { ClientOptions, ListOptions, SignalWithStartOptions, StartOptions } from "./client.js";

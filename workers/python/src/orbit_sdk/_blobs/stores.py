@@ -18,15 +18,21 @@ class BlobStore(Protocol):
 
 
 class FolderStore:
-    """A folder that all workers and clients share. It is never created, because a missing one may be unmounted."""
+    """A folder that all workers and clients share. It is never created, because a missing one may be unmounted.
 
-    def __init__(self, path: str | Path) -> None:
+    An unmounted share can also leave an empty local folder. `marker` names a file on the share, relative to `path`,
+    without which every read and write fails.
+    """
+
+    def __init__(self, path: str | Path, *, marker: str | Path | None = None) -> None:
         self._path = Path(path).absolute()
+        self._marker = None if marker is None else self._path / marker
 
     def __str__(self) -> str:
         return str(self._path)
 
     def put(self, name: str, data: bytes) -> None:
+        self._check_marker()
         partial = self._path / f"{uuid.uuid4()}.partial"
         try:
             with open(partial, "xb", opener=lambda path, flags: os.open(path, flags, 0o640)) as file:
@@ -42,13 +48,20 @@ class FolderStore:
                 os.fsync(folder)
             finally:
                 os.close(folder)
+        self._check_marker()  # The share may have gone since the first check.
 
     def get(self, name: str) -> bytes | None:
+        self._check_marker()
         try:
             return (self._path / name).read_bytes()
         except FileNotFoundError:
             self._path.stat()  # A missing folder is an outage.
+            self._check_marker()
             return None
+
+    def _check_marker(self) -> None:
+        if self._marker is not None and not self._marker.is_file():
+            raise OSError(f"the marker file {self._marker} is missing; mount the share, or create the file on it")
 
 
 class S3Store:
