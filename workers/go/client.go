@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +46,7 @@ func NewClient(addresses string, options ClientOptions) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	warnIfUnitless(slog.Default(), "RetryFor", options.RetryFor)
 	return newClient(n, options.RetryFor)
 }
 
@@ -110,6 +112,7 @@ func (c *Client) StartAt(
 func (c *Client) StartAfter(
 	ctx context.Context, delay time.Duration, workflow string, input any, options StartOptions,
 ) (*Execution, error) {
+	warnIfUnitless(slog.Default(), "StartAfter", delay)
 	delayMs := optional(uint64(max(delay.Milliseconds(), 0)))
 	return c.start(ctx, &apipb.StartExecutionRequest{Workflow: workflow, StartAfterMs: delayMs}, input, options)
 }

@@ -1,6 +1,9 @@
 package orbit
 
-import "time"
+import (
+	"log/slog"
+	"time"
+)
 
 // Failure is a task error with a code that the workflow can branch on.
 //
@@ -57,6 +60,7 @@ func (f *Failure) WithDetails(details any) *Failure {
 
 // WithRetryAfter returns a copy that delays the next attempt by at least delay, which Orbit caps at one hour.
 func (f *Failure) WithRetryAfter(delay time.Duration) *Failure {
+	warnIfUnitless(slog.Default(), "WithRetryAfter", delay)
 	changed := *f
 	changed.retryAfter = delay
 	return &changed

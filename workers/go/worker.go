@@ -62,6 +62,7 @@ func NewWorker(addresses string, options WorkerOptions) *Worker {
 	options.Slots = cmp.Or(options.Slots, 8)
 	options.Grace = cmp.Or(options.Grace, 30*time.Second)
 	options.Logger = cmp.Or(options.Logger, slog.Default())
+	warnIfUnitless(options.Logger, "Grace", options.Grace)
 	return &Worker{addresses: addresses, options: options, handlers: map[contract]rawHandler{}}
 }
 

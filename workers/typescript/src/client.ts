@@ -12,7 +12,7 @@ import type { Interceptor } from "./interceptor.js";
 import { encode } from "./json.js";
 import { encodeFilter, executionSummary } from "./listing.js";
 import type { Count, ExecutionSummary, Filter, Page } from "./listing.js";
-import { checkInteger, connectionOptions, MAX_TIMER_MS, parseAddresses } from "./options.js";
+import { checkInteger, connectionOptions, isUnixTimeMs, MAX_TIMER_MS, parseAddresses } from "./options.js";
 import type { CallOptions, ConnectionOptions } from "./options.js";
 import { Schedule, type ScheduleState, scheduleState } from "./schedule.js";
 import { createStub, type Stub } from "./stub.js";
@@ -133,6 +133,9 @@ export class Client {
   async start(workflow: string, input: unknown = {}, options: StartOptions = {}): Promise<Execution> {
     const { id = randomUUID(), version, priority, fairnessKey } = options;
     if (priority !== undefined) checkInteger("priority", priority, 1, 5);
+    if (isUnixTimeMs(options.startAfterMs)) {
+      throw new RangeError(`startAfterMs is a delay, but ${options.startAfterMs} is a Unix time; use startAt`);
+    }
     const delay = {
       startAtMs: milliseconds("startAt", options.startAt?.getTime()),
       startAfterMs: milliseconds("startAfterMs", options.startAfterMs),

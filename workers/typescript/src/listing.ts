@@ -1,5 +1,7 @@
 // Filters and results of the requests that list or count.
+import { inspect, types } from "node:util";
 import type { MessageInitShape } from "@bufbuild/protobuf";
+import { attempt } from "./errors.js";
 import type * as pb from "./gen/orbit/api/v1/orbit_pb.js";
 import { decode } from "./json.js";
 
@@ -60,21 +62,42 @@ export function encodeFilter(filter: Filter): { fields: FilterFields; statuses: 
   if (unknown) throw new TypeError(`unknown filter "${unknown}"`);
   const statuses = [status ?? []].flat().map((name) => name.toUpperCase());
   if (status && statuses.length === 0) throw new TypeError("status is empty; omit it to match every status");
+  if (typeof attributes !== "object" || Symbol.iterator in attributes) {
+    throw new TypeError(`attributes must be an object, such as { plan: "gold" }, but is ${inspect(attributes)}`);
+  }
   const texts = Object.entries(attributes).map(([name, value]): [string, string] => [
     name,
-    value instanceof Date ? value.toISOString() : String(value),
+    filterText(`the attribute "${name}"`, value),
   ]);
   const fields = {
     status: statuses.length === 1 ? statuses.pop() : undefined,
-    workflow,
-    version,
-    schedule,
+    workflow: workflow && filterText("the filter workflow", workflow),
+    version: version && filterText("the filter version", version),
+    schedule: schedule && filterText("the filter schedule", schedule),
     sinceMs: since && BigInt(since.getTime()),
     untilMs: until && BigInt(until.getTime()),
     attention,
     attributes: Object.fromEntries(texts),
   };
   return { fields, statuses };
+}
+
+/** Refuses a value whose text would match nothing, such as "a,b", "[object Object]" or "undefined". */
+function filterText(subject: string, value: unknown): string {
+  const text = attempt(() => scalarText(value));
+  if (text === undefined) throw new TypeError(`${subject} takes one value, such as a string, but is ${inspect(value)}`);
+  return text;
+}
+
+function scalarText(value: unknown): string | undefined {
+  if (typeof value === "string" || typeof value === "boolean" || typeof value === "bigint") return String(value);
+  if (typeof value === "number") return Number.isFinite(value) ? String(value) : undefined;
+  if (types.isDate(value)) return value.toISOString();
+  if (Array.isArray(value)) return value.length === 1 ? scalarText(value[0]) : undefined;
+  if (typeof value !== "object" || value === null) return undefined;
+  // A decimal or an id has a text of its own.
+  const text = (value as { toString(): string }).toString();
+  return text.startsWith("[object ") ? undefined : text;
 }
 
 export function runSummary(summary: pb.RunSummary | pb.ExecutionSummary): RunSummary {

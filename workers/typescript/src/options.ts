@@ -50,6 +50,13 @@ export function checkInteger(name: string, value: number, min: number, max: numb
   throw new RangeError(`${name} must be an integer from ${min} to ${max}, but is ${value}`);
 }
 
+const TEN_YEARS_MS = 10 * 365 * 86_400_000;
+
+/** True within ten years of the present. As a duration, such a number would be about half a century. */
+export function isUnixTimeMs(value: number | undefined): boolean {
+  return value !== undefined && Math.abs(value - Date.now()) < TEN_YEARS_MS;
+}
+
 export function parseAddresses(addresses: string | readonly string[]): string[] {
   const list = [addresses]
     .flat()

@@ -1,7 +1,7 @@
 import { Attempt } from "./attempt.js";
 import { BlockMonitor } from "./block-monitor.js";
 import type { Task } from "./gen/orbit/worker/v1/worker_pb.js";
-import type { Logger, Metric } from "./options.js";
+import { isUnixTimeMs, type Logger, type Metric } from "./options.js";
 import { type Outcome, sdkFailure } from "./outcome.js";
 import type { Command } from "./session/messages.js";
 import type { CancelReason, ExecuteOptions, TaskDefinition } from "./task.js";
@@ -80,6 +80,10 @@ export class Runner {
     const failure = "errorCode" in outcome ? outcome : undefined;
     if (failure?.errorCode === "UNHANDLED_ERROR") {
       attempt.inScope(() => logger.warn(`task ${name} threw ${failure.stack ?? failure.errorMessage}`));
+    }
+    if (failure && isUnixTimeMs(failure.retryAfterMs)) {
+      const subject = `retryAfterMs of the failure ${failure.errorCode}`;
+      attempt.inScope(() => logger.warn(`${subject} is a Unix time, so the retry waits an hour; pass a delay`));
     }
     record({ type: "task", task: name, durationMs: performance.now() - started, errorCode: failure?.errorCode });
     record({ type: "slots", busy: Math.min(slots, this.#running.size), total: slots });

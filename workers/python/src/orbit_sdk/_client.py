@@ -6,7 +6,7 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, Self, Unpack
 
-from . import _deploy, _execution, _json, _listing
+from . import _deploy, _execution, _json, _listing, _times
 from ._blobs.transfer import Blobs, Payloads
 from ._callbacks import DeferredResult, KeyedSignal
 from ._errors import Failure
@@ -19,6 +19,8 @@ from ._rpc import Rpc
 from ._schedule import Schedule, ScheduleState, schedule_state
 from ._stub import Stub
 from ._transport import Addresses, Tls, Token, Transport
+
+RETRY_SECONDS = 30
 
 
 class Client:
@@ -35,11 +37,12 @@ class Client:
         tls: Tls | None = None,
         token: Token = None,
         token_file: str | Path | None = None,
-        retry_for: float = 30,
+        retry_for: float = RETRY_SECONDS,
         interceptors: Sequence[Interceptor] = (),
         blobs: Blobs | None = None,
     ) -> None:
-        self._rpc = Rpc(Transport(address, tls, token, token_file), retry_for, interceptors)
+        retry_seconds = RETRY_SECONDS if retry_for is None else _times.to_seconds("retry_for", retry_for)
+        self._rpc = Rpc(Transport(address, tls, token, token_file), retry_seconds, interceptors)
         self._payloads = Payloads(blobs)
         self.stub = Stub(self._rpc)
 
@@ -76,7 +79,6 @@ class Client:
 
         `start_at`, or `start_after` in seconds, delays its first step. Nodes up to 0.7.0 ignore the delay.
         """
-        delay = start_after.total_seconds() if isinstance(start_after, timedelta) else start_after
         request = pb.StartExecutionRequest(
             workflow=workflow,
             version=version,
@@ -84,8 +86,8 @@ class Client:
             execution_id=str(uuid.uuid4()) if id is None else id,
             priority=priority,
             fairness_key=fairness_key,
-            start_at_ms=None if start_at is None else max(0, round(start_at.timestamp() * 1000)),
-            start_after_ms=None if delay is None else max(0, round(delay * 1000)),
+            start_at_ms=None if start_at is None else _times.unix_ms("start_at", start_at),
+            start_after_ms=None if start_after is None else _times.start_delay_ms(start_after),
         )
         metadata = {"traceparent": traceparent} if traceparent else {}
         method = "OrbitService/StartExecution"
@@ -133,14 +135,13 @@ class Client:
         """
         if isinstance(key, bool) or not isinstance(key, str | int):
             raise TypeError(f"a key must be a string or an integer; got {type(key).__name__}")
-        seconds = ttl.total_seconds() if isinstance(ttl, timedelta) else ttl
         request = pb.SignalByKeyRequest(
             workflow=workflow,
             signal=signal,
             key=key if isinstance(key, str) else str(int(key)),
             payload=await self._payloads.encode(payload),
             dedup_id=str(uuid.uuid4()) if dedup_id is None else dedup_id,
-            ttl_ms=None if seconds is None else max(0, round(seconds * 1000)),
+            ttl_ms=None if ttl is None else _times.duration_ms("ttl", ttl),
         )
         sent = await self._rpc.call("OrbitService/SignalByKey", request, pb.SignalByKeyResponse)
         return KeyedSignal(sent.state, sent.duplicate, sent.execution_id or None, _listing.to_time(sent.expires_at_ms))

@@ -13,6 +13,7 @@ from typing import Any
 
 from . import _json
 from ._errors import Failure
+from ._times import to_seconds
 
 SHUTDOWN_POLL_SECONDS = 0.05
 CANCEL_POLL_SECONDS = 0.05
@@ -142,7 +143,7 @@ class Context:
 
     def sleep(self, seconds: float) -> None:
         """`time.sleep` for a plain `def` handler. Raises `asyncio.CancelledError` as soon as the task is cancelled."""
-        self._cancel.wait(seconds)
+        self._cancel.wait(to_seconds("seconds", seconds))
         self.raise_if_cancelled()
 
 

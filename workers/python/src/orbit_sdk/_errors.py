@@ -1,7 +1,13 @@
 """Exceptions of tasks, requests and executions."""
 
+import logging
+import math
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
+
+from ._times import is_unix_time
+
+log = logging.getLogger("orbit_sdk")
 
 TRANSIENT_CODES = frozenset({"NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN"})
 
@@ -41,6 +47,7 @@ class Failure(_CodedError):
         self.retryable, self.unknown, self.details = retryable, unknown, details
         if retry_after is not None:
             self._orbit_retry_after = retry_after  # A subclass may have its own `retry_after` or `_retry_after`.
+            _check_retry_after(code, retry_after)
 
     if not TYPE_CHECKING:
         # Class attributes would become the defaults of a dataclass's fields.
@@ -49,6 +56,18 @@ class Failure(_CodedError):
             if name not in defaults:
                 raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
             return defaults[name]
+
+
+def _check_retry_after(code: str, delay: timedelta | float) -> None:
+    """Only logs, because an exception would replace the failure."""
+    try:
+        seconds = delay.total_seconds() if isinstance(delay, timedelta) else float(delay or 0)
+    except Exception:  # noqa: BLE001 - the delay can be any object
+        seconds = math.nan
+    if math.isnan(seconds):
+        log.warning("retry_after of the failure %s is ignored: %r is not a timedelta or seconds", code, delay)
+    elif is_unix_time(seconds):
+        log.warning("retry_after of the failure %s is a Unix time, so the retry waits an hour; pass a delay", code)
 
 
 class OrbitError(_CodedError):

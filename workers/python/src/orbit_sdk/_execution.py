@@ -5,7 +5,7 @@ import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack, overload
 
-from . import _json, _listing, _stream
+from . import _json, _listing, _stream, _times
 from ._errors import ExecutionFailed, OrbitError
 from ._functions.names import step_id
 from ._functions.targets import R, Signal
@@ -66,13 +66,14 @@ class Execution:
 
         Raises `SignalUnanswered` if no reply can follow, and `ReplyTimeout` after `timeout` seconds.
         """
+        seconds = None if timeout is None else _times.to_seconds("timeout", timeout)
         signal = Signal(signal) if isinstance(signal, str) else signal
         decode = _json.decoder(signal.reply)
         request = signal_request(self.id, signal.name, await self.__payloads.encode(payload), dedup_id)
         if start is not None:
             fields: dict[str, Any] = {**vars(start), "input": await self.__payloads.encode(start.input)}
             request.start.CopyFrom(pb.SignalStart(**fields))
-        reply = _json.parse(await send_and_wait(self.__rpc, request, timeout))
+        reply = _json.parse(await send_and_wait(self.__rpc, request, seconds))
         return decode(await self.__payloads.load(reply, "reply"), "reply")
 
     async def cancel(self, reason: str = "", *, force: bool = False) -> None:
@@ -183,10 +184,9 @@ class Execution:
     async def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any: ...
     async def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any:
         """Evaluates a query. Returns None if it has no value within `wait` seconds (at most 300)."""
-        request = pb.QueryExecutionRequest(
-            execution_id=self.id, query=name and step_id(name), wait_ms=round(wait * 1000)
-        )
-        timeout = wait + ATTEMPT_SECONDS
+        wait_ms = _times.duration_ms("wait", wait)
+        request = pb.QueryExecutionRequest(execution_id=self.id, query=name and step_id(name), wait_ms=wait_ms)
+        timeout = wait_ms / 1000 + ATTEMPT_SECONDS
         response = await self._call("OrbitService/QueryExecution", request, pb.QueryExecutionResponse, timeout=timeout)
         if response.omitted:
             raise OrbitError("PAYLOAD_TOO_LARGE", f"the value of query {name} is too large; query less data")

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from typing import Any, TypedDict
 
-from . import _json
+from . import _json, _times
 from ._gen import orbit_pb2 as pb
 
 
@@ -85,10 +85,10 @@ def filter_fields(filter: Filter) -> tuple[dict[str, Any], list[str]]:
         "workflow": filter.get("workflow"),
         "version": filter.get("version"),
         "schedule": filter.get("schedule"),
-        "since_ms": since and round(since.timestamp() * 1000),
-        "until_ms": until and round(until.timestamp() * 1000),
+        "since_ms": since and _times.unix_ms("since", since),
+        "until_ms": until and _times.unix_ms("until", until),
         "attention": filter.get("attention"),
-        "attributes": {name: _attribute(value) for name, value in (filter.get("attributes") or {}).items()},
+        "attributes": {name: _attribute(name, value) for name, value in (filter.get("attributes") or {}).items()},
     }
     return fields, statuses
 
@@ -116,10 +116,20 @@ def run_summary(run: pb.RunSummary) -> RunSummary:
     return RunSummary(run.run, run.status, to_time(run.created_at_ms), finished_at)
 
 
-def _attribute(value: object) -> str:
+def _attribute(name: str, value: object) -> str:
+    """A value such as an enum or a UUID has the same text as in an input."""
+    subject = f"the attribute {name!r}"
     if isinstance(value, datetime):
-        return value.astimezone(UTC).isoformat()
-    return value if isinstance(value, str) else _json.encode(value).decode()
+        return _times.rfc_3339(subject, value)
+    message = f"{subject} takes one string, number, boolean or datetime; got {value!r}"
+    try:
+        encoded = _json.encode(value)
+    except (TypeError, ValueError) as error:
+        raise TypeError(message) from error
+    plain = _json.parse(encoded)
+    if not isinstance(plain, str | int | float):
+        raise TypeError(message)
+    return plain if isinstance(plain, str) else encoded.decode()
 
 
 def to_time(milliseconds: int) -> datetime:

@@ -1,10 +1,10 @@
 """Schedules, which start a workflow by a cron expression or at an interval."""
 
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import TYPE_CHECKING, Any, Literal, TypedDict, Unpack
 
-from . import _json
+from . import _json, _times
 from ._execution import Execution
 from ._gen import orbit_pb2 as pb
 from ._listing import to_time
@@ -128,7 +128,10 @@ class Schedule:
         With `keep_live`, every occurrence that becomes due meanwhile also runs. That needs cluster format 5, and nodes
         up to 0.8.0 ignore it.
         """
-        period: dict[str, Any] = {"from": since.astimezone(UTC).isoformat(), "to": until.astimezone(UTC).isoformat()}
+        period: dict[str, Any] = {
+            "from": _times.rfc_3339("since of a backfill", since),
+            "to": _times.rfc_3339("until of a backfill", until),
+        }
         request = pb.BackfillScheduleRequest(schedule_id=self.id, **period)
         if keep_live:
             request.keep_live = True

@@ -7,6 +7,7 @@ from google.protobuf.message import Message
 
 from ._gen import orbit_pb2 as pb
 from ._rpc import Rpc
+from ._times import to_seconds
 
 METHODS = {
     method.name: method
@@ -39,6 +40,7 @@ class Stub:
             if not isinstance(request, getattr(pb, method.input_type.name)):
                 raise TypeError(f"{name} takes orbit_sdk.api.{method.input_type.name}; got {type(request)!r}")
             read_only = name.startswith(READ_ONLY_PREFIXES)
-            return self._run(self._rpc.call(path, request, response, timeout=timeout, idempotent=read_only))
+            seconds = None if timeout is None else to_seconds("timeout", timeout)
+            return self._run(self._rpc.call(path, request, response, timeout=seconds, idempotent=read_only))
 
         return call

@@ -17,6 +17,7 @@ from ._reply import ReplyOptions
 from ._rpc import ThreadedChannel
 from ._schedule import Schedule
 from ._stub import Stub
+from ._times import to_seconds
 from ._transport import Addresses, Tls, Token
 
 T = TypeVar("T")
@@ -223,4 +224,5 @@ class SyncExecution:
     def result(self, type: Any = Any, *, timeout: float | None = None) -> Any: ...
     def result(self, type: Any = Any, *, timeout: float | None = None) -> Any:
         """Returns the output of the last run. Raises `ExecutionFailed`, or `TimeoutError` after `timeout` seconds."""
-        return self._loop.run(lambda: asyncio.wait_for(self._async.result(type), timeout))
+        seconds = None if timeout is None else to_seconds("timeout", timeout)
+        return self._loop.run(lambda: asyncio.wait_for(self._async.result(type), seconds))

@@ -1,9 +1,17 @@
 package orbit.sdk;
 
 import java.time.Instant;
+import java.time.OffsetDateTime;
+import java.time.ZonedDateTime;
+import java.time.format.DateTimeFormatter;
+import java.time.temporal.TemporalAccessor;
 import java.util.Arrays;
+import java.util.Collection;
+import java.util.Date;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
+import java.util.Optional;
 import orbit.api.v1.Orbit;
 
 /** Selects executions. An execution must match every condition that is set. */
@@ -68,10 +76,39 @@ public final class ExecutionFilter {
         return this;
     }
 
-    /** Matches an attribute, whose value is a string, a number, a boolean or an Instant. */
+    /**
+     * Matches an attribute, whose value is a string, a number, a boolean or a time with a zone, such as an Instant.
+     * Throws IllegalArgumentException for a value that is not a scalar, such as a list.
+     */
     public ExecutionFilter attribute(String name, Object value) {
-        filter.putAttributes(name, value.toString());
+        if (!isScalar(value)) {
+            throw new IllegalArgumentException(
+                    "the attribute " + name + " takes one string, number, boolean or Instant, but is " + value);
+        }
+        filter.putAttributes(name, text(value));
         return this;
+    }
+
+    /** An object with a text of its own, such as a UUID or an enum, counts as a scalar. */
+    private static boolean isScalar(Object value) {
+        if (value == null || value instanceof Collection || value instanceof Map || value instanceof Optional) {
+            return false;
+        }
+        if (value instanceof Double || value instanceof Float) {
+            return Double.isFinite(((Number) value).doubleValue());
+        }
+        Class<?> type = value.getClass();
+        String generatedPrefix = value instanceof Record ? type.getSimpleName() + "[" : type.getName() + "@";
+        return value instanceof String || !value.toString().startsWith(generatedPrefix);
+    }
+
+    /** The toString of these times is not RFC 3339: it has the name of a zone, or omits seconds that are zero. */
+    private static String text(Object value) {
+        if (value instanceof OffsetDateTime || value instanceof ZonedDateTime) {
+            return DateTimeFormatter.ISO_OFFSET_DATE_TIME.format((TemporalAccessor) value);
+        }
+        // The subclasses in java.sql have their own texts, and not all are instants.
+        return value.getClass() == Date.class ? ((Date) value).toInstant().toString() : value.toString();
     }
 
     Orbit.CountExecutionsRequest countRequest() {
