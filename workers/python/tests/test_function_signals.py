@@ -327,20 +327,6 @@ async def test_signal_that_the_code_has_read_does_not_return(app, read):
     assert await app.resume(code, A, B) == 2
 
 
-async def test_loser_that_keeps_a_signal_from_a_later_wait_is_listed(app):
-    async def code(_, ctx):
-        await without_cancel(ctx)
-        return await ctx.wait_for_signal("later", B)
-
-    await park(app, code)
-    await send(app, a=0, b=1)
-    async with app.serve(code, A, B):
-        message = (await asyncio.wait_for(event(app.execution, "StepSuspended"), 10))["error"]["message"]
-        assert "main.b@1 at test_function_signals.py" in message and "cancel or await the pending tasks" in message
-        await send(app, b=2)
-        assert await app.execution.result() == 2
-
-
 @pytest.mark.parametrize("ends", ["return", "continue_as_new"])
 async def test_listener_returns_the_signal_that_it_has_not_seen(app, either, ends):
     async def code(_, ctx):

@@ -101,11 +101,12 @@ async def test_listeners_losers_and_cancelled_tasks_may_remain(app, either):
 
 
 @pytest.mark.parametrize("form", ["loop", "repeat"])
-async def test_return_stops_the_step_of_a_listener(app, form):
+async def test_return_stops_the_step_of_a_poll(app, form):
     async def code(_, ctx):
         async def listen():
             while True:
-                await ctx.call("hold", HOLD, await ctx.wait_for_signal("add", ADD))
+                await ctx.sleep("pause", 0)
+                await ctx.call("hold", HOLD, 1)
 
         async def poll(count):
             if count:
@@ -118,7 +119,6 @@ async def test_return_stops_the_step_of_a_listener(app, form):
 
     async with app.serve(code, ADD, GO, HOLD):
         execution = await app.start()
-        await execution.signal("add", 1)
         await event(execution, "StepAdded", "main.hold@1" if form == "loop" else "main.poll@1#2.hold@1")
         await execution.signal("go", "done")
         assert await result(execution) == "done"

@@ -28,6 +28,9 @@ LISTING = "unhandled_failure"
 
 def note_start(replay: "Replay", request: Request) -> None:
     request.turn = replay.turn
+    replay.listeners.note_start(request)
+    replay.losers.note_start()
+    replay.carry_over.note_start(request)
     waiting = request if request.kind in WAITS else None
     while waiting:
         if waiting.task:
@@ -39,7 +42,7 @@ def check_finished(replay: "Replay", scope: Scope) -> None:
     """The scope returns, which stops its open steps. Fails the activation if the code still needs one of them."""
     scope.has_returned = True
     for request in (replay.open[key] for key in scope.open_steps):
-        if any(task.cancelling() for task in _lineage(request.task)):
+        if replay.listeners.is_busy(request, scope) or any(task.cancelling() for task in _lineage(request.task)):
             continue
         if _has_lost(request.task) or (request.turn < replay.turn and _is_listener(request.task)):
             if request.kind not in WAITS:
@@ -93,7 +96,6 @@ class FailedTasks:
     """The code may still await a task that has failed, so only the end of its scope makes that a mistake.
 
     While the function only waits, a suspended inline step lists it as a problem, until the code awaits the task.
-    The same holds for a loser of `asyncio.wait` that keeps a signal from a later wait.
     """
 
     def __init__(self, replay: "Replay") -> None:
@@ -111,10 +113,7 @@ class FailedTasks:
             else:
                 # The code that has called `asyncio.wait` gets the task when that returns.
                 self._list(self._listing(key, _line_of(error), _describe_failure(error)), may_add=not task.is_raced)
-        losers = {f"{replay.root.key}.{LISTING}@u{digest(it.key)}": it for it in replay.unread.blocking_losers()}
-        for key, wait in losers.items():
-            self._list(self._listing(key, wait.spec["source"], _describe_loser(wait)), may_add=True)
-        for key in sorted(self._open - failed.keys() - losers.keys()):
+        for key in sorted(self._open - failed.keys()):
             self._open.remove(key)
             self._ended.add(key)
             if key in replay.open:
@@ -175,13 +174,6 @@ def _describe_failure(error: Exception) -> str:
     else:
         subject = _failures.unhandled(error, stack_trace=False).message
     return f"the code never handles {subject}, in a task at {_line_of(error)}; await the task, or catch the error in it"
-
-
-def _describe_loser(wait: Request) -> str:
-    return (
-        f"{wait} has lost an asyncio.wait and then taken the signal {wait.spec['target']}, for which a later step "
-        "waits; cancel or await the pending tasks, or use ctx.race"
-    )
 
 
 def _line_of(error: Exception) -> str:

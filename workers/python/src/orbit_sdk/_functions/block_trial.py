@@ -10,6 +10,7 @@ from typing import Any
 
 from .. import _json
 from .._gen import worker_pb2 as pb
+from . import background
 from .definition import Function
 from .finished_blocks import Call, KnownBlocks, RecordedEffect, UnverifiedEffects, call_of, has_changed
 from .journal import EFFECTS
@@ -59,7 +60,7 @@ class BlockTrial(Replay):
         """Fails the real replay if a step has left or joined a finished block, and tells it what else is in those."""
         for _ in range(BASE_ROUNDS + ROUNDS_PER_STEP * len(self._keys)):
             replay.loop.runs += 1  # The watchdog must see the progress.
-            self.loop.run_until_blocked()
+            self.run_turn()
             if (request := self.results.peek()) and self._is_undeclared(request):
                 self._added.setdefault(request.scope.key, []).append(request)
             if not self.results.deliver_next():
@@ -83,6 +84,7 @@ class BlockTrial(Replay):
         self.open[key], scope.open_steps[key] = request, None
         recorded, result = self.journal.unrequested.pop(key, None), self.journal.results.get(key)
         end = self._end_of(scope.key)
+        background.note_start(self, request)
         if recorded is None:
             self._unrecorded.setdefault(key.rpartition("@")[0], Counter())[call_of(request.name, request.spec)] += 1
         else:
@@ -95,11 +97,16 @@ class BlockTrial(Replay):
             self.receive(result)
         elif recorded and end < math.inf:
             return  # Its block ended without it.
+        elif self.listeners.is_ending(scope) and not request.late:
+            return  # The block has ended as soon as its listeners were idle.
         elif self._has_succeeded(scope) and not request.late and not request.is_timer:
             # The block waits for this step only if it is still open after all its recorded results.
             self.results.add_null(request, end - 0.5)
         elif request.late or (end < math.inf and request.kind != "iteration" and self._missing_counts[scope.key]):
             self.results.add_null(request, self._null_position(scope.key, end))
+
+    def has_unrequested_in(self, scope: Scope) -> bool:
+        return self._missing_counts[scope.key] > 0
 
     def _compare(self, request: Request) -> None:
         if request.kind not in EFFECTS or not (effect := self._missing.pop(request.key, None)):
@@ -115,7 +122,7 @@ class BlockTrial(Replay):
 
     def _is_undeclared(self, request: Request) -> bool:
         is_new = request.recorded is None and not request.late and request.kind not in HARMLESS
-        return is_new and self._has_succeeded(request.scope)
+        return is_new and self._has_succeeded(request.scope) and not self.listeners.is_ending(request.scope)
 
     def _is_addition(self, request: Request) -> bool:
         """False if it may be a recorded step with another key."""

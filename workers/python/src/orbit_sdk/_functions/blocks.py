@@ -8,7 +8,7 @@ from typing import Any, Union, get_args, get_origin
 from .. import _failures, _json, _messages
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
-from . import background, hints, waiting
+from . import background, hints, journal, waiting
 from .loop import Scope
 from .replay import Replay
 from .step import Done, InvalidSignal, RaceResult, Request, Step, StepFailed
@@ -26,13 +26,38 @@ async def run_body(replay: Replay, body: Callable[[], Awaitable[Any]], scope: Sc
             replay.fail(failure.describe_uncaught())
         replay.end(scope, fail_entry(scope, failure))
         return
-    if scope.is_closed:
-        return
-    check_awaited(replay, scope)
+    finish(replay, scope, partial(_return_entry, replay, scope, value))
+
+
+def finish(replay: Replay, scope: Scope, entry: Callable[[], pb.FunctionEntry | None], *, is_now: bool = True) -> None:
+    """Ends the scope as soon as its listeners are idle. Without `is_now`, that is not before the code is blocked."""
+    if replay.listeners.begin_end(scope, entry):
+        check_awaited(replay, scope)
+        if is_now:
+            replay.listeners.end_if_idle(scope)
+
+
+def _return_entry(replay: Replay, scope: Scope, value: Any) -> pb.FunctionEntry | None:
     try:
-        replay.end(scope, pb.FunctionEntry(action="return", step=scope.key, payload=_json.encode(value)))
+        return pb.FunctionEntry(action="return", step=scope.key, payload=_json.encode(value))
     except Exception as error:  # noqa: BLE001 - the serialiser of a user's type can raise anything
         replay.fail(f"the result of {scope.key} is not JSON: {error}")
+        return None
+
+
+def continue_as_new(replay: Replay, request: Request, input: object) -> None:
+    def entry() -> pb.FunctionEntry | None:
+        if not (returned := _return_entry(replay, request.scope, input)):
+            return None
+        replay.carry_over.continue_with(returned.payload)
+        spec = {name: value for name, value in request.spec.items() if name not in ("digest", "excerpt")}
+        spec |= journal.input_fields(returned.payload)
+        return pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(spec), payload=returned.payload)
+
+    if not request.scope.is_closed:
+        replay.journal.unrequested.pop(request.key, None)
+    # A trial cannot run inside a task.
+    finish(replay, request.scope, entry, is_now=not replay.carry_over.has_candidates)
 
 
 def check_awaited(replay: Replay, scope: Scope) -> None:

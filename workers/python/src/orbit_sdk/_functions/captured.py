@@ -57,6 +57,16 @@ def may_write_outside(body: object) -> bool:
     return any(_writes(it.__code__, has_state) for it in (body, *helpers))
 
 
+def may_write_when_resumed(coroutine: Any) -> bool:
+    """The same guess for a suspended coroutine, and those that it awaits."""
+    while frame := getattr(coroutine, "cr_frame", None):
+        is_library = frame.f_globals.get("__name__", "").startswith(("orbit_sdk.", "asyncio."))
+        if not is_library and _writes(frame.f_code, True):
+            return True
+        coroutine = coroutine.cr_await
+    return False
+
+
 @functools.lru_cache(maxsize=1000)
 def _writes(code: CodeType, has_state: bool) -> bool:
     for instruction in dis.get_instructions(code):

@@ -14,7 +14,6 @@ from typing import Any, NoReturn, TypeVar, Unpack, overload
 from uuid import UUID
 
 from .. import _failures, _json
-from .._gen import worker_pb2 as pb
 from .._handler import Handler, _accepts
 from . import blocks, captured, detached, hints, journal, unwinding
 from .body_types import Body, Json, NotLambda, P, S, TakesContext, TakesInput, TakesNothing
@@ -268,13 +267,7 @@ class FunctionContext:
         with self._request("continue_as_new", "continue_as_new", {}, NameOptions, input) as request:
             if request.scope is not self._replay.root:
                 raise ValueError("a scope cannot continue as new; return from it first")
-        if not request.scope.is_closed:
-            blocks.check_awaited(self._replay, request.scope)
-            self._replay.journal.unrequested.pop(request.key, None)
-        spec = _json.encode(request.spec)
-        self._replay.end(
-            request.scope, pb.FunctionEntry(action="add", step=request.key, spec=spec, payload=request.input)
-        )
+        blocks.continue_as_new(self._replay, request, input)
         raise Abort("the function continues as new")
 
     def _reply(self, wait: str, key: str | None, value: object, options: NameOptions) -> Step[None]:

@@ -48,7 +48,7 @@ class Scope:
         self.only_waits = True
         # For a scope or iteration, the outer state when its body began.
         self.snapshot: Snapshot | None = None
-        # True for a block in a race whose body seems to change an outer variable.
+        # True for a block whose body seems to change an outer variable.
         self.may_collect = False
         self.tasks: dict[Task, None] = {}
         self.open_steps: dict[str, None] = {}
@@ -80,6 +80,7 @@ class Task(asyncio.Task[Any]):
     def __init__(self, identity: str, scope: Scope, coroutine: Any, **options: Any) -> None:
         self._hash = zlib.crc32(identity.encode())
         self.identity, self.scope = identity, scope
+        self._orbit_loop: Loop = options["loop"]
         self.parent = current_task() if options["loop"].is_running() else None
         # True if it runs the body of its scope.
         self.is_main = scope.counts["task()"] == 1
@@ -106,6 +107,29 @@ class Task(asyncio.Task[Any]):
     def __hash__(self) -> int:
         return self._hash
 
+    @property
+    def has_finished(self) -> bool:
+        """Like `done`, but it does not count as reading the outcome."""
+        return super().done()
+
+    @property
+    def has_lost(self) -> bool:
+        """True if an `asyncio.wait` or a failed `gather` has gone on without it."""
+        return self.is_loser or any(gather.done() for gather in self.gathers())
+
+    @property
+    def is_abandoned(self) -> bool:
+        """True if it has lost, and the code does not await it again."""
+        if self.is_watched or self.is_read or not self.has_lost:
+            return False
+        return all(gather.done() for gather in (*self.gathers(), *self.gathers(return_exceptions=True)))
+
+    def reopen(self) -> asyncio.Future[Any]:
+        """Drops the unread outcome. The task seems to run until the returned future is done."""
+        self._log_traceback = False
+        self._replacement = self.get_loop().create_future()
+        return self._replacement
+
     def add_done_callback(self, callback: Any, /, **options: Any) -> None:
         module = getattr(callback, "__module__", None)
         if module == "asyncio.tasks":
@@ -124,6 +148,7 @@ class Task(asyncio.Task[Any]):
 
     def remove_done_callback(self, callback: Any, /) -> int:
         self.is_loser |= self.is_raced and not self.done()
+        self._orbit_loop.has_losers |= self.is_loser
         self.is_watched = False
         return super().remove_done_callback(callback)
 
@@ -152,10 +177,9 @@ class Task(asyncio.Task[Any]):
         is_counted = self.is_watched or (self._gathers and not _is_called_by_combinator())
         is_unread = super().done() and not (self.is_read or is_counted or self._replacement)
         if is_unread and self.give_back and self.give_back():
-            self._log_traceback = False
-            self._replacement = self.get_loop().create_future()
-            self.get_loop().call_soon(self._replacement.cancel, msg)
+            self.reopen()
         if self._replacement:
+            self.get_loop().call_soon(self._replacement.cancel, msg)
             return not self._replacement.done()
         # asyncio would count the exception as retrieved. That is right for a single step, which is no longer needed.
         if super().done() and inspect.iscoroutine(self.get_coro()):
@@ -188,7 +212,7 @@ else:
 class Loop(EventLoop):  # type: ignore[misc]
     """Runs callbacks in order. It calls `refuse` with a message when the code attempts I/O.
 
-    `start_timer` takes seconds, and returns a future that is done after them.
+    `start_timer` takes seconds and whether they are a timeout, and returns a future that is done after them.
     """
 
     def __init__(
@@ -196,7 +220,7 @@ class Loop(EventLoop):  # type: ignore[misc]
         seed: str,
         root: Scope,
         refuse: Callable[[str], NoReturn],
-        start_timer: Callable[[float], asyncio.Future[Any]],
+        start_timer: Callable[[float, bool], asyncio.Future[Any]],
     ) -> None:
         self._seed, self._root, self.refuse, self._start_timer = seed, root, refuse, start_timer
         self._timers: dict[int, asyncio.Future[Any]] = {}
@@ -205,6 +229,8 @@ class Loop(EventLoop):  # type: ignore[misc]
         self._ready: deque[asyncio.Handle] = deque()
         self._closing: list[Scope] = []
         self.runs = 0
+        # True once a task has lost an `asyncio.wait`, or a `gather` has failed.
+        self.has_losers = False
         self.is_silent = False
 
     def run_until_blocked(self) -> None:
@@ -253,9 +279,10 @@ class Loop(EventLoop):  # type: ignore[misc]
     def call_later(self, delay: float, callback: Any, *arguments: Any, context: Any = None) -> asyncio.TimerHandle:
         self._require_asyncio("a timer; use ctx.sleep, or the timeout of a step")
         handle = asyncio.TimerHandle(delay, callback, arguments, self, context)
+        is_timeout = sys._getframe(1).f_code is not asyncio.sleep.__code__
 
         def start() -> None:
-            self._timers[id(handle)] = timer = self._start_timer(delay)
+            self._timers[id(handle)] = timer = self._start_timer(delay, is_timeout)
             timer.add_done_callback(fire)
 
         def fire(timer: asyncio.Future[Any]) -> None:
@@ -296,6 +323,7 @@ class Loop(EventLoop):  # type: ignore[misc]
 
     def _on_task_end(self, task: Task) -> None:
         del task.scope.tasks[task]
+        self.has_losers |= bool(task._gathers and task._exception)
         if task._log_traceback and (not task.scope.is_closed or (task.scope.has_returned and not task.cancelling())):
             self.failed_tasks.append(task)
 

@@ -7,6 +7,7 @@ import contextvars
 import time
 from collections import Counter, deque
 from collections.abc import Awaitable, Callable, Generator, Iterable
+from functools import partial
 from typing import Any, NoReturn
 
 from .. import _failures, _json
@@ -15,11 +16,14 @@ from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from . import background, journal, waiting
 from .captured import Snapshot, may_write_outside
+from .carry_over import CarryOver
 from .definition import Function
 from .finished_blocks import KnownBlocks, RecordedEffect, UnverifiedEffects, has_changed
 from .gate import Gate, Pending
 from .journal import SKIPPED, Journal, difference
+from .listeners import Listeners
 from .loop import SCOPE, Loop, Scope
+from .losers import Losers
 from .names import blocks_around, name_path
 from .results import Results
 from .signals import Signals
@@ -30,6 +34,8 @@ from .unread import UnreadResults
 IDLE_SECONDS = 300.0
 # The node keeps no more of a label.
 LABEL_LENGTH = 256
+# The `excerpt` of a wait whose signal the code seems to store outside its block.
+COLLECTED = "collected"
 
 
 class Replay:
@@ -59,10 +65,13 @@ class Replay:
         self.is_mocked = False
         self.root = Scope(task.step_id.rpartition(".")[0])
         self.journal = Journal(self.root.key, steps, function._retired)
-        self.loop = Loop(task.idempotency_key, self.root, self.refuse, lambda delay: waiting.start_timer(self, delay))
+        self.loop = Loop(task.idempotency_key, self.root, self.refuse, partial(waiting.start_timer, self))
         self.outbox: deque[pb.FunctionEntry] = deque()
         self.signals = Signals()
         self.unread = UnreadResults(self)
+        self.listeners = Listeners(self)
+        self.losers = Losers(self)
+        self.carry_over = CarryOver(self)
         self.gate = Gate(self.outbox, self.is_void)
         self.results = Results(self)
         self._failed_tasks = background.FailedTasks(self)
@@ -130,8 +139,7 @@ class Replay:
         if self.needs_full_journal:
             return
         while True:
-            self.turn += 1
-            self.loop.run_until_blocked()
+            self.run_turn()
             if self.failure or (self.is_trial and not self.is_replaying):
                 return
             if self.results.deliver_next():
@@ -142,12 +150,23 @@ class Replay:
         if self.is_replaying:
             self._release_late_steps()
             return
+        self.losers.review()
         self._failed_tasks.review()
         self._release_held()
         self.signals.report(self.task.execution_id)
         self.trials = None
         if not (self.root.is_closed or self._expected or self._long_sleeps):
             self.fail(self._failed_tasks.describe_first() or background.describe_foreign_wait(self))
+
+    def run_turn(self) -> None:
+        self.turn += 1
+        self.loop.run_until_blocked()
+        self.losers.resume_awaited()
+        while not self.failure and self.listeners.review():
+            self.loop.run_until_blocked()
+
+    def has_unrequested_in(self, scope: Scope) -> bool:
+        return not scope.is_finished and any(key.startswith(f"{scope.key}.") for key in self.journal.unrequested)
 
     def close(self) -> None:
         """Unwinds the code, which can add no more steps."""
@@ -181,7 +200,7 @@ class Replay:
                     await code(scope)
             except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the activation
                 # Outside the loop, this is the garbage collector. A traceback there breaks `ast.parse` in Python 3.11.
-                if self.loop.is_running() and not scope.is_closed and not self.failure:
+                if self.loop.is_running() and not (scope.is_closed or self.failure or self.listeners.has_ended(scope)):
                     self.on_bug(error)
 
         variables.run(SCOPE.set, scope)
@@ -327,6 +346,8 @@ class Replay:
             self.fail(message, "FUNCTION_DIVERGED")
         elif request.kind != "iteration" and not self.is_void(request.scope):
             self._note_step(request)
+            if request.kind == "await" and any(it.may_collect for it in request.scope.chain()):
+                request.spec["excerpt"] = COLLECTED
             if self.build_id and self._is_sample_enough():
                 request.spec["build_id"] = self.build_id
             entry = pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(request.spec))
@@ -358,7 +379,8 @@ class Replay:
 
     def watch(self, scope: Scope, body: object) -> None:
         """The body of a scope or iteration begins."""
-        scope.may_collect = any(it.kind == "race" for it in scope.chain()) and may_write_outside(body)
+        is_in_race = any(it.kind == "race" for it in scope.chain())
+        scope.may_collect = bool(self.function._uses.lists["signals"] or is_in_race) and may_write_outside(body)
         if not self.has_outer_writes:
             self._scope_paths[name_path(scope.key)] += 1
             scope.snapshot = Snapshot(body, self.function.code)
@@ -383,17 +405,18 @@ class Replay:
             self.gate.note_cancel(request)
             self.emit_cancel(request)
 
-    def emit_cancel(self, request: Request) -> pb.FunctionEntry | None:
+    def emit_cancel(self, request: Request, before: Request | None = None) -> pb.FunctionEntry | None:
         """Cancels a step whose result the code has not read. Returns the entry, unless it would have no effect."""
         if self.is_void(request.scope):
             return None
         seen = 0 if 0 < request.revocable_seq <= self.results.seen else self.results.seen
         entry = pb.FunctionEntry(action="cancel", step=request.key, seen=seen)
-        self._held.append(Pending(entry, request.late_root))
+        following = (index for index, it in enumerate(self._held) if it.request is before) if before else iter(())
+        self._held.insert(next(following, len(self._held)), Pending(entry, request.late_root))
         return entry
 
     def awaits_revocation(self, request: Request, result: pb.FunctionStep) -> bool:
-        """Takes a result that is due. True if a timeout's cancel takes it back, so that a second one follows."""
+        """Takes a result that is due. True if a cancel takes it back, so that a second one follows."""
         entry = request.cancel_entry
         if entry is None or not result.is_revocable or result.seq <= entry.seen:
             return False
@@ -447,4 +470,6 @@ class Replay:
 
 def _is_collected(wait: Request) -> bool:
     """A race may stop a branch just after it has stored a signal outside. That signal must not arrive again."""
-    return any(scope.may_collect for scope in wait.scope.chain())
+    scopes = list(wait.scope.chain())
+    races = [index for index, scope in enumerate(scopes) if scope.kind == "race"]
+    return bool(races) and any(scope.may_collect for scope in scopes[: races[-1]])

@@ -52,6 +52,8 @@ class Results:
         _, key, result = heapq.heappop(self._heap)
         if (request := replay.open.get(key)) and replay.awaits_revocation(request, result):
             return True
+        if request and result.is_revocable and replay.listeners.is_ending(request.scope):
+            return True  # The end of the scope gives the signal back.
         self.seen = max(self.seen, result.seq)
         replay.gate.stopping.pop(key, None)
         replay.signals.note_result(result, request)
@@ -72,6 +74,7 @@ class Results:
                 defaults.apply(subject, generated := self.generated.setdefault(identity, generated))
             entry = pb.FunctionEntry(action="add", step=step, spec=VALUE_SPEC, payload=_json.encode(generated))
             replay.emit(entry, scope)
+            replay.carry_over.record(VALUE_SPEC, pb.FunctionStep(step=step, payload=entry.payload))
         return value
 
     def _deliver(self, request: Request, result: pb.FunctionStep) -> None:
@@ -80,6 +83,10 @@ class Results:
             request.inner.has_failed = True
         replay.forget(request)
         replay.unread.note_delivery(request)
+        replay.listeners.note_delivery(request, result)
+        replay.carry_over.note_delivery(request, result)
+        if replay.losers.intercepts(request, result):
+            return
         if replay.trials and request.late and not request.is_skipped:
             replay.trials.results[request.key] = result
         if request.inner and not request.inner.is_new and not request.inner.is_finished:

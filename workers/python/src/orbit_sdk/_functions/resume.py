@@ -36,6 +36,8 @@ class _Resumption:
         self._steps, self._inner = split_journal(steps)
         self._entered: KnownBlocks | None = None
         self.replay = replay = self._new_replay(Trials(self._begin_trial, len(self._steps)))
+        if function._uses.lists["signals"]:
+            replay.carry_over.begin_trial = partial(_begin_trial_of, replay)
         if function._retired:
             harmless = blocks_without_waits(self._inner)
             replay.journal.retired_waits.discard(lambda key: name_path(key) in harmless)
@@ -47,6 +49,7 @@ class _Resumption:
 
     def _new_replay(self, trials: Trials | None) -> Replay:
         _spawn_code(replay := Replay(self._function, self._task, self._steps, trials))
+        replay.listeners.note_waits(self._inner)
         return replay
 
     def _begin_trial(self) -> Replay:
@@ -74,6 +77,13 @@ class _Resumption:
                 entering.advance()
                 self._entered = None if entering.failure else self._entered
         self._enter_blocks(replay)
+
+
+def _begin_trial_of(replay: Replay, steps: Sequence[pb.FunctionStep]) -> Replay:
+    _spawn_code(trial := Replay(replay.function, replay.task, steps, None))
+    trial.is_trial = trial.loop.is_silent = True
+    trial.is_mocked = replay.is_mocked
+    return trial
 
 
 def _spawn_code(replay: Replay) -> None:

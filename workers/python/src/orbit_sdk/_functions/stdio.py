@@ -45,9 +45,10 @@ def serve(functions: Sequence[Function[Any, Any]], requests: Iterable[bytes], re
             replays.pop(id).close()
         if kind == "start":
             task = pb.Task(**_fields({TASK_FIELDS.get(k, k): v for k, v in message["task"].items()}, pb.Task))
-            steps, _ = split_journal(steps)  # The code does not change during a test.
+            steps, inner = split_journal(steps)  # The code does not change during a test.
             replays[id] = resume.begin(served[task.task_name, task.contract_version], task, steps, is_sampled=True)
             replays[id].is_mocked, replays[id].results.generated = True, generated
+            replays[id].listeners.note_waits(inner)
             send(_advance(replays[id], []))
         elif kind == "results":
             send(_advance(replays[id], steps))

@@ -6,7 +6,7 @@ import os
 import re
 import sys
 import types
-from collections.abc import Awaitable, Callable, Coroutine, Generator
+from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
@@ -17,6 +17,7 @@ from .._handler import Handler
 from .loop import Scope, Task
 
 if TYPE_CHECKING:
+    from .listeners import Handling
     from .replay import Replay
 
 T_co = TypeVar("T_co", covariant=True)
@@ -86,6 +87,8 @@ class Request:
     # The spec in the journal.
     recorded: dict[str, Any] | None = None
     is_timer: bool = False
+    # True for the timer of a timeout, as opposed to `asyncio.sleep`.
+    is_time_limit: bool = False
     # True for a wait whose result has `reply`.
     can_reply: bool = False
     decode: _json.Decoder = field(default=lambda value, path: value)
@@ -102,8 +105,17 @@ class Request:
     turn: int = 0
     # The `seq` of its result, if a cancel can take that back.
     revocable_seq: int = 0
-    # The entry with which a timeout has cancelled it, while the code waits for the outcome.
+    # The entry with which a timeout or a later wait has cancelled it, while the code waits for the outcome.
     cancel_entry: pb.FunctionEntry | None = None
+    # The signal that has led to it.
+    handling: "Handling | None" = None
+
+    def lineage(self) -> Iterator[Task]:
+        """Its task, and those that have led to that."""
+        task = self.task
+        while task:
+            yield task
+            task = task.parent
 
     @property
     def kind(self) -> str:
@@ -150,6 +162,12 @@ class Step(Coroutine[Any, Any, T_co]):
         request = self._request
         if request.key in request.scope.unawaited:
             self._replay.discarded.append(request)
+
+
+def step_of(task: object) -> Request | None:
+    """The step that a task runs without any code of the user."""
+    step = task.get_coro() if isinstance(task, Task) else None
+    return step._request if isinstance(step, Step) else None
 
 
 def source_line(frame: types.FrameType | None = None) -> str:

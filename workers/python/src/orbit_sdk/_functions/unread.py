@@ -5,14 +5,13 @@ hold a result that the code never asks for. A `cancel` takes that back, when the
 scope. In a replay the step is then still open at that point, which the code cannot tell apart.
 """
 
-from collections.abc import Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from .._gen import worker_pb2 as pb
 from .background import WAITS
 from .loop import Scope, Task
-from .step import Request, Step
+from .step import Request, step_of
 
 if TYPE_CHECKING:
     from .replay import Replay
@@ -34,7 +33,7 @@ class UnreadResults:
         task = request.task
         # The code of a block may have put the signal into an outer variable.
         has_effect = request.enter and self._replay.has_outer_writes
-        if request.revocable_seq and task and _step_of(task) is request and not has_effect:
+        if request.revocable_seq and task and step_of(task) is request and not has_effect:
             task.give_back = partial(self._give_back_cancelled, request, task)
         else:
             self.discard(request)
@@ -44,6 +43,7 @@ class UnreadResults:
 
     def give_back_in(self, scope: Scope, *, only_waits: bool = False) -> None:
         """Precedes the entry that ends the scope. A redrive after a failure reopens a cancelled wait, but no block."""
+        self._replay.losers.give_back_in(scope)
         for request in self.take(scope):
             if request.kind == "await" or not only_waits:
                 self._replay.emit_cancel(request)
@@ -54,18 +54,6 @@ class UnreadResults:
     def take(self, scope: Scope) -> list[Request]:
         return list(filter(_is_unread, self._requests.pop(scope, {}).values()))
 
-    def blocking_losers(self) -> Iterator[Request]:
-        """The losers of `asyncio.wait` that hold the signal for which a later wait is open."""
-        losers = []
-        for request in [it for requests in self._requests.values() for it in requests.values()]:
-            if not _is_unread(request):
-                self.discard(request)
-            elif request.kind == "await" and request.task and request.task.is_loser and not request.task.is_watched:
-                losers.append(request)
-        if losers:
-            newest = {_signal_of(it): it.turn for it in self._replay.open.values() if it.kind == "await"}
-            yield from (it for it in losers if newest.get(_signal_of(it), 0) > it.turn)
-
     def _give_back_cancelled(self, request: Request, task: Task) -> bool:
         """False if a replay, in which the cancel finds an open step, could behave differently."""
         replay = self._replay
@@ -73,7 +61,7 @@ class UnreadResults:
         if replay.is_replaying or request.scope.is_closed or replay.is_void(request.scope):
             return False
         gathers: list[Any] = [*task.gathers(), *task.gathers(return_exceptions=True)]
-        members = (_step_of(member) for gather in gathers for member in gather._children)
+        members = (step_of(member) for gather in gathers for member in gather._children)
         if (request.enter and replay.results.is_timeout) or not all(it and it.kind in WAITS for it in members):
             return False
         self.discard(request)
@@ -81,16 +69,6 @@ class UnreadResults:
         return True
 
 
-def _step_of(task: object) -> Request | None:
-    """The step that a task runs without any code of the user."""
-    step = task.get_coro() if isinstance(task, Task) else None
-    return step._request if isinstance(step, Step) else None
-
-
 def _is_unread(request: Request) -> bool:
     task = request.task
     return not (task and task.give_back and task.is_read)
-
-
-def _signal_of(wait: Request) -> tuple[str, str | None]:
-    return wait.spec["target"], wait.spec.get("key")

@@ -38,7 +38,7 @@ def wait_for(replay: "Replay", request: Request) -> Generator[Any, Any, Any]:
 
 def start(replay: "Replay", request: Request) -> None:
     scope = replay.current_scope()
-    if scope.has_returned and scope.is_closed:
+    if (scope.has_returned and scope.is_closed) or replay.listeners.has_ended(scope):
         background.check_too_late(replay, request)
     elif not scope.is_closed and not replay.failure:
         replay.start(request)
@@ -83,7 +83,7 @@ def _take_overdue(task: Task) -> bool:
     return is_overdue and task.cancelling() > 0
 
 
-def start_timer(replay: "Replay", seconds: float) -> asyncio.Future[Any]:
+def start_timer(replay: "Replay", seconds: float, is_timeout: bool) -> asyncio.Future[Any]:
     """The sleep step behind `asyncio.sleep`, `timeout` and `wait_for`."""
 
     def stop(future: asyncio.Future[Any]) -> None:
@@ -95,6 +95,8 @@ def start_timer(replay: "Replay", seconds: float) -> asyncio.Future[Any]:
     ms = math.ceil(min(max(seconds * 1000, 0), MAX_DURATION_MS))
     request = Request(replay.current_scope(), TIMER, spec={"kind": "sleep", "source": source_line(), "ms": ms})
     request.is_timer, request.future = True, replay.loop.create_future()
+    request.is_time_limit = is_timeout
+    request.task = None if is_timeout else current_task()
     request.future.add_done_callback(stop)
     replay.journal.assign_key(request, request.scope)
     start(replay, request)

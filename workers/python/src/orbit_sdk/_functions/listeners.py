@@ -1,0 +1,182 @@
+"""Delays a return or `continue_as_new` until the background code has handled the signals that it has received.
+
+A step *handles* a signal if that signal, or the result of a step that handles it, has led to it. While such a step is
+open, the scope is *ending*: its code goes on, but gets no further signal.
+"""
+
+from collections import Counter
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from itertools import takewhile
+from typing import TYPE_CHECKING
+
+from .. import _json
+from .._gen import worker_pb2 as pb
+from .background import log
+from .loop import Scope, Task, current_task
+from .losers import loser_around
+from .names import blocks_around, is_internal, name_path
+from .step import Request, step_of
+
+if TYPE_CHECKING:
+    from .replay import Replay
+
+SLEEPS = ("sleep", "sleep_until")
+# Beyond one of these, the code after a signal counts as an endless poll, which would hold the end for ever.
+MAX_STEPS = 1000
+MAX_REPEATED_SLEEPS = 20
+MAX_REPEATED_SLEEP_MS = 60_000
+
+
+@dataclass(eq=False)
+class Handling:
+    """The work that one signal has led to."""
+
+    scope: Scope
+    task: Task | None
+    turn: int
+    # The handling that has led to its wait.
+    previous: "Handling | None"
+    steps: int = 0
+    sleeps: Counter[str] = field(default_factory=Counter)
+    is_polling: bool = False
+
+    def add(self, request: Request) -> None:
+        self.steps += 1
+        self.is_polling |= self.steps > MAX_STEPS
+        if request.kind in SLEEPS and not _is_time_limit(request):
+            place = request.spec["source"] if request.is_timer else name_path(request.key)
+            repeats = self.sleeps[place]
+            self.sleeps[place] += 1
+            ms = request.spec["ms"] if request.kind == "sleep" else MAX_REPEATED_SLEEP_MS + 1
+            self.is_polling |= repeats > MAX_REPEATED_SLEEPS or repeats * ms > MAX_REPEATED_SLEEP_MS
+
+
+@dataclass
+class Ending:
+    # The value is encoded last, so that it has what the listeners have added to it.
+    entry: Callable[[], pb.FunctionEntry | None]
+    task: Task | None
+    turn: int
+    # The handling that has led to the end.
+    cause: Handling | None
+
+
+class Listeners:
+    def __init__(self, replay: "Replay") -> None:
+        self._replay = replay
+        self._current: Handling | None = None
+        self._endings: dict[Scope, Ending] = {}
+        # The name paths of the blocks that have waits. A replay does not enter the finished ones.
+        self._waiting_blocks: set[str] = set()
+
+    def note_waits(self, steps: Iterable[pb.FunctionStep]) -> None:
+        """Takes the steps of the finished blocks."""
+        for step in steps:
+            if _json.parse(step.spec)["kind"] == "await":
+                self._note_wait(step.step)
+
+    def _note_wait(self, key: str) -> None:
+        self._waiting_blocks.update(blocks_around(name_path(key)))
+
+    def note_start(self, request: Request) -> None:
+        request.handling = self._current
+        if request.kind == "await":
+            self._note_wait(request.key)
+        elif self._current:
+            self._current.add(request)
+
+    def note_delivery(self, request: Request, result: pb.FunctionStep) -> None:
+        self._current = request.handling
+        if result.HasField("error_code") or request.kind == "iteration":
+            return
+        # A block that begins in an ending scope gets no signal.
+        is_signal = self._has_waits(request) and all(request.turn <= it.turn for it in self._around(request.scope))
+        if is_signal or request.kind == "await":
+            self._current = Handling(request.scope, request.task, self._replay.turn + 1, request.handling)
+
+    def is_ending(self, scope: Scope) -> bool:
+        return bool(self._around(scope))
+
+    def has_ended(self, scope: Scope) -> bool:
+        """True if the running task has ended its scope, which still waits for a listener."""
+        return scope in self._endings and self._endings[scope].task is current_task()
+
+    def begin_end(self, scope: Scope, entry: Callable[[], pb.FunctionEntry | None]) -> bool:
+        """False if the scope has an end already."""
+        if scope.is_closed or scope in self._endings:
+            return False
+        self._endings[scope] = Ending(entry, current_task(), self._replay.turn, self._current)
+        return True
+
+    def end_if_idle(self, scope: Scope) -> bool:
+        replay = self._replay
+        if not scope.is_closed:
+            # A replay skips finished blocks, so it may not see why the first run has waited.
+            is_behind = scope.open_steps and replay.has_unrequested_in(scope)
+            if is_behind or any(self.is_busy(replay.open[key], scope) for key in scope.open_steps):
+                return False
+            self._report_polls(scope)
+            if entry := self._endings[scope].entry():
+                replay.end(scope, entry)
+        del self._endings[scope]
+        return True
+
+    def review(self) -> bool:
+        """Runs when the code is blocked. True if it has ended a scope."""
+        return any(self.end_if_idle(scope) for scope in list(self._endings))
+
+    def is_busy(self, request: Request, ending: Scope) -> bool:
+        is_passive = request.kind == "await" or request.revocable_seq or _is_time_limit(request)
+        if is_passive or ending not in self._endings or is_internal(request.key) or _is_given_up(request):
+            return False
+        if request.inner and request.inner.open_steps:
+            return any(self.is_busy(self._replay.open[key], ending) for key in request.inner.open_steps)
+        is_unstarted = request.inner and not request.inner.is_closed and request.inner.tasks
+        if self._has_waits(request) and not is_unstarted:
+            return True
+        return self._is_in_background(request, ending) and not _is_polling(request)
+
+    def _report_polls(self, scope: Scope) -> None:
+        replay = self._replay
+        for request in () if replay.is_trial or scope.is_finished else (replay.open[key] for key in scope.open_steps):
+            if _is_polling(request) and self._is_in_background(request, scope):
+                message = "%s of execution %s counts as an endless poll, so %s stops it"
+                log.warning(message, request, replay.task.execution_id, scope.key)
+
+    def _is_in_background(self, request: Request, ending: Scope) -> bool:
+        """True if the step handles a signal that the ending code has not waited for itself."""
+        handling = request.handling
+        end = self._endings[ending]
+        if not handling or ending not in handling.scope.chain() or handling.task is end.task:
+            return False
+        passed = end.cause
+        while passed and passed.turn > handling.turn:
+            passed = passed.previous
+        return passed is not handling or any(it is handling.task for it in request.lineage())
+
+    def _has_waits(self, request: Request) -> bool:
+        return bool(request.enter) and name_path(request.key) in self._waiting_blocks
+
+    def _around(self, scope: Scope) -> list[Ending]:
+        return [self._endings[it] for it in scope.chain() if it in self._endings] if self._endings else []
+
+
+def _is_polling(request: Request) -> bool:
+    return request.handling is not None and request.handling.is_polling
+
+
+def _is_time_limit(request: Request) -> bool:
+    """True for a sleep that only bounds other steps."""
+    scope = request.scope
+    task = request.task
+    if request.kind not in SLEEPS:
+        return False
+    is_branch = scope.parent is not None and scope.parent.kind == "race" and scope.only_waits
+    is_raced = task is not None and task.is_raced and step_of(task) is request
+    return request.is_time_limit or scope.kind == "race" or is_branch or is_raced
+
+
+def _is_given_up(request: Request) -> bool:
+    tasks = takewhile(lambda it: not it.has_finished, request.lineage())
+    return any(it.cancelling() for it in tasks) or loser_around(request) is not None
