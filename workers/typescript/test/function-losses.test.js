@@ -62,7 +62,7 @@ const { start } = sharedWorker(node, [go, add, due], {
   },
   async listens({ ctx, input }) {
     const listen = async () => {
-      for (;;) await ctx.step("apply", hang, await ctx.waitForSignal("listen", add));
+      for (;;) await ctx.step("apply", hang, await ctx.sleep("pause", 0));
     };
     const poll = async (count) => {
       if (count) await ctx.step("apply", hang);
@@ -172,9 +172,8 @@ for (const [input, step, end] of [
   ["repeat", "main.poll@1#2.apply@1", "WorkflowCompleted"],
   ["forEach", "main.apply@1", "StepSuspended"],
 ]) {
-  test(`a return stops an open step only if a listener has begun it: ${input}`, async () => {
+  test(`a return stops an open step only if a poll has begun it: ${input}`, async () => {
     const execution = await start("listens", input);
-    await execution.signal("add", 1);
     await eventOf(execution, "StepAdded", step);
     await execution.signal("go");
     await eventOf(execution, end);

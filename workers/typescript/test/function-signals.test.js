@@ -57,11 +57,11 @@ const { start } = sharedWorker(node, uses, {
     await ctx.step("check", () => isFixed || Promise.reject(new Failure("REFUSED", { retryable: false })));
     return wait;
   },
-  async reminds({ ctx, input: hasRival, act }) {
+  async reminds({ ctx, act }) {
     const wait = ctx.waitForSignal("wait", left);
     await Promise.race([wait, ctx.now()]);
     await act("remind");
-    await ctx.waitForSignal("ready", hasRival ? left : go);
+    await ctx.waitForSignal("ready", go);
     return Promise.all([wait, ctx.waitForSignal("second", left)]);
   },
 });
@@ -89,7 +89,7 @@ for (const end of ["cancel", "return", "fail", "continue", "wait"]) {
 }
 
 test("the loser of a native race keeps its signal for a later await", async () => {
-  const execution = await start("reminds", false);
+  const execution = await start("reminds");
   await eventOf(execution, "StepAdded", "main.ready@1");
   for (const number of [1, 2]) await execution.signal("left", number);
   await execution.signal("go");
@@ -105,15 +105,6 @@ test("a redrive continues a loser that gave its signal back at the failure", { t
   isFixed = true;
   await execution.redrive();
   assert.equal(await execution.result(), 7);
-});
-
-test("awaiting a loser that a later wait has replaced suspends the function", { timeout: 20_000 }, async () => {
-  const execution = await start("reminds", true);
-  await eventOf(execution, "StepAdded", "main.ready@1");
-  await execution.signal("left", 1);
-  const { error } = await eventOf(execution, "StepSuspended");
-  assert.match(error.message, /main.wait@1 at function-signals.test.js:\d+ lost a race/);
-  await execution.cancel();
 });
 
 const afterRestart = {

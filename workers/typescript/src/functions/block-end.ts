@@ -10,7 +10,6 @@ import type { Step } from "./step.js";
 const MAX_CODE_CHARS = 200;
 
 export function returnEntry(replay: Replay, block: Step, value: unknown): Entry {
-  replay.looseEnds.onReturn(block);
   return { action: "return", step: block.key, payload: replay.payload("result", value) };
 }
 

@@ -17,6 +17,7 @@ export class BlockTrial {
   /** A step outside the finished blocks differs from its record. */
   hasMismatch = false;
   readonly #missing = new Map<string, RecordedEffect>();
+  readonly #missingCounts = new Map<string, number>();
   readonly #changed: RecordedEffect[] = [];
   readonly #entered = new Set<string>();
   /** The counts of the calls without a record, by `SCOPE.NAME`. They may be recorded steps with another key. */
@@ -35,6 +36,7 @@ export class BlockTrial {
       const [key, spec] = [record.step, specOf(record)];
       if (!EFFECTS.includes(spec.kind) || isOwnStep(key) || definition.retired?.includes(nameOf(key))) continue;
       this.#missing.set(key, { key, spec, isInRetiredBlock: !journal.has(key) });
+      this.#countMissing(key, 1);
     }
   }
 
@@ -50,6 +52,11 @@ export class BlockTrial {
   beginTurn(): void {
     this.#turnsLeft--;
     this.replay.beginTurn();
+  }
+
+  /** True if the code has not yet requested a recorded effect inside this block. */
+  hasMissingIn(block: string): boolean {
+    return !!this.#missingCounts.get(block);
   }
 
   /** An effect that the code of its block no longer requests. */
@@ -81,6 +88,7 @@ export class BlockTrial {
     const call = callOf(name, spec);
     if (effect && EFFECTS.includes(spec.kind)) {
       this.#missing.delete(key);
+      this.#countMissing(key, -1);
       if (call !== callOf(name, effect.spec)) {
         this.#changed.push({ ...effect, change: "input or target", newName: step.name });
       }
@@ -104,6 +112,11 @@ export class BlockTrial {
       .set(block.step, this.#passed.get(block.step) ?? [])
       .get(block.step)!
       .push(step);
+  }
+
+  #countMissing(key: string, change: number): void {
+    for (const block of blocksAround(key))
+      this.#missingCounts.set(block, (this.#missingCounts.get(block) ?? 0) + change);
   }
 
   /** An effect is still in its block if that makes the same call with the same name. */

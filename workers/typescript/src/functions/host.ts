@@ -10,7 +10,7 @@ import { BodyTimes } from "./body-times.js";
 import type { FunctionDefinition } from "./definition.js";
 import { Handovers } from "./handover.js";
 import type { ActivationTask, UpdateRequest, UpdateResponse } from "./protocol.js";
-import type { ReplayOptions } from "./replay.js";
+import type { ReplayOptions } from "./replay-options.js";
 import { Scheduler } from "./scheduler.js";
 import type { Step } from "./step.js";
 

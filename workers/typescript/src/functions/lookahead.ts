@@ -3,14 +3,12 @@
 // Such a step would be recorded before the steps that the corrected code requests, so no fix could be redriven.
 // JavaScript does not show an exception in flight. So before a step of a `finally` is added, a trial replay gives it
 // null. If the code then throws an error that is older than this null, that error fails the activation at once.
-import { readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
-import { attempt, isError } from "../errors.js";
+import { isError } from "../errors.js";
 import { isOwnStep } from "./journal.js";
 import type { Entry, StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import { applicationFrames } from "./source-line.js";
-import { closingBracket, withoutLiterals } from "./source-text.js";
+import { closingBracket, readSource, withoutLiterals } from "./source-text.js";
 import type { Step } from "./step.js";
 
 /** Bound the copy of the journal, and the work of one activation. */
@@ -41,7 +39,7 @@ export function isInFinally({ definition }: Replay, name: string): boolean {
 function linesOf(file: string): [number, number][] {
   let lines = finallyLines.get(file);
   if (lines) return lines;
-  const source = attempt(() => readFileSync(file.startsWith("file:") ? fileURLToPath(file) : file, "utf8")) ?? "";
+  const source = readSource(file);
   const text = source.includes("finally") ? withoutLiterals(source) : "";
   const newlines = (from: number, to: number): number => text.slice(from, to).split("\n").length - 1;
   let [position, line] = [0, 1];

@@ -47,6 +47,7 @@ export class LooseEnds {
     const { replay } = this;
     block.returnTurn = replay.turn;
     for (const step of block.isPast ? [] : (block.block?.open ?? [])) {
+      if (replay.listeners.isBusy(step, block)) continue;
       if (!step.isAwaited && step.turn === replay.turn && [...EFFECTS, "reply"].includes(step.spec.kind)) {
         return replay.invalid(`${step.toString()} was never awaited, so it would not run; await or cancel it`);
       }

@@ -1,8 +1,12 @@
 // Finds the losers of `Promise.race` and `Promise.any`, and the promises that a rejected `Promise.all` leaves behind.
 import { scope } from "../scope.js";
+import { BLOCKS } from "./journal.js";
+import { calledBy, runningStrand, type Strand, strandOf } from "./promise-graph.js";
+import type { Replay } from "./replay.js";
 import { type Step, StepHandle } from "./step.js";
 
 type Outcome = "fulfilled" | "rejected";
+type Code = { replay: Replay; step: Step };
 type Combinator = (members: unknown) => unknown;
 
 /** The outcomes of a member that decide the result. */
@@ -18,12 +22,14 @@ export function trackNativeRaces(): void {
   isInstalled = true;
   for (const [name, decisive] of Object.entries(DECISIVE)) {
     const apply = (target: Combinator, self: unknown, args: unknown[]): unknown => {
-      const block = scope.getStore()?.code?.step;
+      const code = scope.getStore()?.code as Code | undefined;
       const iterable = args[0] as Iterable<unknown> | undefined;
-      if (!block || !iterable?.[Symbol.iterator]) return Reflect.apply(target, self, args);
+      if (!code || !iterable?.[Symbol.iterator]) return Reflect.apply(target, self, args);
       const members = [...iterable];
-      const result: unknown = Reflect.apply(target, self, [members]);
-      track(block, members, decisive);
+      const promises = members.filter((member) => member instanceof Promise);
+      const uses = new Map(promises.map((promise) => [promise, strandOf(promise).uses]));
+      const result: unknown = calledBy(runningStrand(), () => Reflect.apply(target, self, [members]));
+      calledBy(undefined, () => track(code, members, decisive, uses));
       return result;
     };
     Reflect.set(Promise, name, new Proxy(Reflect.get(Promise, name) as Combinator, { apply }));
@@ -34,20 +40,36 @@ function isOtherThenable(member: unknown): boolean {
   return !(member instanceof Promise || member instanceof StepHandle) && "then" in Object(member);
 }
 
-/** It observes the members, because a callback on the result would hide an unhandled rejection. */
-function track(block: Step, members: unknown[], decisive: Outcome[]): void {
+/**
+ * It observes the members, because a callback on the result would hide an unhandled rejection. `uses` has those of each
+ * promise before the race, and then those that the race has added.
+ */
+function track(
+  { replay, step: block }: Code,
+  members: unknown[],
+  decisive: Outcome[],
+  uses: Map<object, number>,
+): void {
   const pending = new Set(members);
   // The outcome of another thenable is unknown here, so the apparent loser may have won.
   const isExact = !members.some(isOtherThenable);
   let isDecided = false;
   const onSettled = (member: unknown, outcome: Outcome): void => {
     if (!pending.delete(member)) return;
-    if (isDecided && member instanceof Promise) block.losingPromises--;
+    if (isDecided && member instanceof Promise) {
+      block.losingPromises--;
+      const { loss } = strandOf(member).root;
+      if (loss) loss.isSettled = true;
+    }
     if (isDecided || !decisive.includes(outcome)) return;
     isDecided = true;
     for (const loser of pending) {
       const step = StepHandle.stepOf(loser);
-      if (loser instanceof Promise) block.losingPromises++;
+      replay.losers.exist ||= !step || BLOCKS.includes(step.spec.kind);
+      if (loser instanceof Promise) {
+        block.losingPromises++;
+        if (isExact) abandon(strandOf(loser), uses.get(loser)!);
+      }
       if (!step) continue;
       step.isLoser = true;
       if (isExact) step.listeners--;
@@ -63,5 +85,13 @@ function track(block: Step, members: unknown[], decisive: Outcome[]): void {
       () => onSettled(member, "fulfilled"),
       () => onSettled(member, "rejected"),
     );
+    const step = StepHandle.stepOf(member);
+    if (step && decisive.includes("fulfilled")) step.isRaced = true;
   }
+  for (const [promise, before] of uses) uses.set(promise, strandOf(promise).uses - before);
+}
+
+function abandon(member: Strand, usesOfRace: number): void {
+  member.uses -= usesOfRace;
+  member.root.loss = { member, isSettled: false };
 }

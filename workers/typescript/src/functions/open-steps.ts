@@ -38,6 +38,10 @@ export class OpenSteps {
     return false;
   }
 
+  filter(predicate: (step: Step) => boolean): Step[] {
+    return [...this.#steps.values()].filter(predicate);
+  }
+
   /** True if only this step and the scopes around it are open. */
   isAlone(step: Step): boolean {
     return this.#steps.size === step.depth && this.#steps.has(step.key);

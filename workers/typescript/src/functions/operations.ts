@@ -14,15 +14,18 @@ import { noteRequest } from "./guards.js";
 import { nameOf as stepNameOf, specOf } from "./journal.js";
 import { stepId } from "./names.js";
 import { opaque } from "./opaque-references.js";
+import { calledBy } from "./promise-graph.js";
 import { type Branches, enterRace, raceResult } from "./race.js";
 import type { Replay, StepRequest } from "./replay.js";
 import { HAS_ATTEMPTS, runAttempts, scopePolicy, splitRetry, withFinalErrors } from "./retries.js";
-import { sourceLine } from "./source-line.js";
+import { callingFunctions, sourceLine } from "./source-line.js";
 import { digestOf, durationMs, excerptOf, hash, oneOf, settingsOf, type Spec, targetSpec } from "./spec.js";
 import { type Convert, type Step, StepHandle } from "./step.js";
 import { areOptions } from "./step-arguments.js";
 
 const MAX_OPEN_STEPS = 10_000;
+/** Enough for the SDK and four nested helpers. */
+const WAIT_FRAMES = 6;
 
 interface Operation extends StepRequest {
   convert?: Convert;
@@ -192,12 +195,21 @@ export class Operations implements FunctionContext {
 
   continueAsNew(input: unknown): Handle {
     const replay = this.#replay;
-    return this.#add("continue_as_new", undefined, (parent) => {
-      if (parent !== replay.root) throw new Error("only the function itself can continue as new, not a scope");
-      replay.looseEnds.onReturn(parent);
-      replay.signals.onEnd(parent);
-      return { ...this.#withInput({ kind: "continue_as_new" }, input), enter: () => replay.open.leave(parent) };
+    const spec = { kind: "continue_as_new", source: sourceLine() };
+    const add = (): Handle =>
+      this.#add("continue_as_new", undefined, (parent) => {
+        if (parent !== replay.root) throw new Error("only the function itself can continue as new, not a scope");
+        replay.signals.onEnd(parent);
+        return { ...this.#withInput(spec, input), enter: () => replay.open.leave(parent) };
+      });
+    if (replay.currentScope() !== replay.root) return add();
+    // The input is serialised last, so that it has what the listeners have added to it.
+    replay.listeners.end(replay.root, () => {
+      const isReady = replay.carryOver.isReady(attempt(() => stringify(input)) ?? "");
+      if (isReady) void add();
+      return isReady;
     });
+    return new StepHandle();
   }
 
   /** A misuse fails the activation and returns a promise that never settles, so that no `catch` can hide it. */
@@ -222,9 +234,11 @@ export class Operations implements FunctionContext {
       const identity = options?.was === undefined ? options : { ...options, was: this.#idOf(options.was) };
       const step = replay.request(parent, id, operation, identity);
       step.signal = operation.signal;
+      if (step.spec.kind === "await")
+        step.places = callingFunctions(callingFunctions, WAIT_FRAMES).map(({ place }) => place);
       if (replay.mayEnter(step)) operation.enter?.(step);
       const cancel = (): void => replay.cancel(step);
-      return new StepHandle(step, operation.convert, cancel, (message) => replay.invalid(message));
+      return calledBy(undefined, () => new StepHandle(step, operation.convert, cancel));
     } catch (error) {
       replay.invalid(`${parent.key}.${String(name)} at ${sourceLine()}: ${messageOf(error)}`);
       // A trial and a finished block record no failure, so nothing else would end such a loop.

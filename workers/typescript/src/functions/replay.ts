@@ -3,7 +3,6 @@
 // A turn starts the code or delivers one result, and lasts until the code blocks. Results are delivered in history
 // order, both live and in a replay. Entries are withheld until the code has requested every recorded step.
 import { messageOf } from "../errors.js";
-import type { Failover } from "../failover.js";
 import { parse, stringify } from "../json.js";
 import type { Logger } from "../options.js";
 import type { FailureReport } from "../outcome.js";
@@ -12,55 +11,38 @@ import { checkInput, report } from "../task.js";
 import { declaredFailure, describe } from "../thrown.js";
 import { failEntry, returnEntry } from "./block-end.js";
 import { BlockTrial } from "./block-trial.js";
+import { CarryOver } from "./carry-over.js";
 import type { IdentityOptions } from "./context.js";
 import { decode } from "./decoding.js";
 import type { FunctionDefinition } from "./definition.js";
 import { mismatch, omittedEffect, passedStep } from "./divergence.js";
 import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, UnverifiedEffects } from "./finished-blocks.js";
 import { BLOCKS, Journal, specOf } from "./journal.js";
+import { Listeners } from "./listeners.js";
 import { isInFinally, Lookahead } from "./lookahead.js";
 import { LooseEnds } from "./loose-ends.js";
+import { Losers } from "./losers.js";
 import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
 import { Operations } from "./operations.js";
 import { Outbox, SKIPPED } from "./outbox.js";
+import { asMain, calledBy, followPromises, stopFollowingPromises } from "./promise-graph.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
 import { Reentry } from "./reentry.js";
 import { followRejectionListeners } from "./rejections.js";
+import type { ReplayOptions } from "./replay-options.js";
 import { ResultQueue } from "./result-queue.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
 import { writesOuterVariable } from "./source-text.js";
 import { hash, keyText, matchesWithoutNulls, type Spec, withinLimit } from "./spec.js";
 import { Step } from "./step.js";
 import { maxRounds, Trials } from "./trials.js";
-import { isInCollectingBranch, UnusedSignals } from "./unused-signals.js";
+import { COLLECTED, isInCollectingBranch, UnusedSignals } from "./unused-signals.js";
 
 const USE_A_STEP = "something that is not a step, such as a timer, a file or a socket; move that into ctx.step";
 /** The node keeps 256 bytes. */
 const MAX_LABEL_CHARS = 256;
 const NEVER_ABORTED = new AbortController().signal;
-
-export interface ReplayOptions {
-  logger: Logger;
-  stackTraces?: boolean;
-  parkAfterMs: number;
-  /** Without it, installed guards are strict. */
-  guards?: "off" | "default" | "strict";
-  /** The mocks of a test need the input of every inline step. */
-  sendsInlineInputs?: boolean;
-  /** The records have only a sample of the finished blocks. */
-  isSampled?: boolean;
-  buildId?: string;
-  /** Connects to the nodes with the worker's credentials. Without it, no body runs. */
-  nodes?: () => Failover;
-  /** A test compares two runs of each case, so both get the same generated defaults. */
-  generatedValues?: Map<string, string>;
-  isTrial?: boolean;
-  /** The finished blocks to enter. Without it, a trial decides that. */
-  reentry?: Reentry;
-  /** The trial of finished blocks that this replay belongs to. */
-  blockTrial?: BlockTrial;
-}
 
 export interface StepRequest {
   spec: Spec;
@@ -75,6 +57,9 @@ export class Replay {
   readonly outbox = new Outbox(this);
   readonly looseEnds = new LooseEnds(this);
   readonly signals = new UnusedSignals(this);
+  readonly listeners = new Listeners(this);
+  readonly losers = new Losers(this);
+  readonly carryOver: CarryOver;
   readonly journal: Journal;
   readonly root: Step;
   /** The number of recorded steps that the code must request. */
@@ -102,6 +87,7 @@ export class Replay {
   /** A block changes an outer variable, so a sample of the finished blocks is not enough for later replays. */
   #hasOuterWrites = false;
   #inTurn = false;
+  readonly #hasSignals: boolean;
 
   constructor(
     readonly definition: FunctionDefinition,
@@ -116,10 +102,13 @@ export class Replay {
     this.journal = new Journal(invocation.path, required, definition.retired);
     for (const step of this.journal.orphans) this.outbox.push(this.root, { action: "cancel", step });
     if (options.reentry) this.#reenter(options.reentry);
+    const createTrial = (all: readonly StepRecord[], fields: Partial<ReplayOptions> = {}): Replay =>
+      new Replay(definition, invocation, all, { ...options, ...fields, isTrial: true });
+    this.#hasSignals = !!definition.uses?.some((used) => "kind" in used && used.kind === "signal");
+    if (this.#hasSignals) this.listeners.noteWaits(inner);
+    this.carryOver = new CarryOver(this, this.#hasSignals && !options.isTrial ? createTrial : undefined);
     if (options.isTrial) return;
     const isSampled = !!options.isSampled;
-    const createTrial = (all: readonly StepRecord[], fields: Partial<ReplayOptions>): Replay =>
-      new Replay(definition, invocation, all, { ...options, ...fields, isTrial: true });
     if (!isSampled) {
       const reentryOf = (all: readonly StepRecord[]): Reentry =>
         new Reentry(all, splitJournal(all)[1], { isSampled: true });
@@ -145,7 +134,7 @@ export class Replay {
 
   get hasTurn(): boolean {
     if (this.needsFullJournal || this.failure) return false;
-    if (this.lookahead?.current) return true;
+    if (this.lookahead?.current ?? this.carryOver.trial) return true;
     return !this.hasEnded && (this.turn === 0 || this.#results.size > 0 || !!this.#trials?.current);
   }
 
@@ -154,7 +143,9 @@ export class Replay {
     if (this.#pendingTrial) return this.#pendingTrial.beginTurn();
     if (this.#trials?.current) return this.#trials.current.replay.beginTurn();
     if (this.lookahead?.current) return this.lookahead.beginTurn();
+    if (this.carryOver.trial) return this.carryOver.trial.beginTurn();
     followRejectionListeners();
+    if (this.#hasSignals) followPromises();
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
     if (this.turn++ === 0) return this.enter(this.root, () => this.#main());
@@ -163,6 +154,7 @@ export class Replay {
     const step = this.open.get(result.step);
     // A cancel has taken it back.
     if (step && step.result !== result) return;
+    if (step && (step.isWithheld = this.listeners.withholds(step, result))) return;
     this.lookahead?.onResult(result);
     if (!step) return;
     this.open.delete(step);
@@ -170,10 +162,18 @@ export class Replay {
     this.options.blockTrial?.onDelivery(step);
     this.signals.onDelivery(step, result);
     this.looseEnds.onDelivery(step, result);
-    step.onResult?.(result);
+    this.listeners.onDelivery(step, result);
+    this.carryOver.onDelivery(step, result);
+    if (!this.losers.intercepts(step, result)) step.onResult?.(result);
   }
 
   endTurn(): void {
+    stopFollowingPromises();
+    if (!this.#inTurn && this.carryOver.trial) this.#inTurn = this.carryOver.endTurn();
+    if (this.#inTurn && !this.carryOver.trial) {
+      this.losers.resumeAwaited();
+      this.listeners.review();
+    }
     this.#inTurn = false;
     if (this.options.blockTrial) return;
     if (this.#pendingTrial) return this.#endTrialTurn(this.#pendingTrial);
@@ -198,6 +198,7 @@ export class Replay {
     if (!this.failure && !this.hasTurn && !this.lookahead?.begin(this.outbox.added())) {
       while (this.#results.size > 0) this.#results.pop();
       this.signals.review();
+      this.losers.review();
       this.outbox.release();
       if (!this.hasEnded && this.open.waiting === 0) this.invalid(`the code waits for ${USE_A_STEP}`);
     }
@@ -246,6 +247,7 @@ export class Replay {
       if (payload) withinLimit("input", payload, this.invocation.maxPayloadBytes);
       step.isNew = true;
       step.keepsSignal = spec.kind === "await" && isInCollectingBranch(parent);
+      if (spec.kind === "await" && parent.chain().some((it) => it.writesOuterVariable)) spec.excerpt = COLLECTED;
       step.maySkip = options.late === "skip";
       step.isCleanup = !step.isPast && (this.lookahead?.isUsable ?? !!this.options.isTrial) && isInFinally(this, name);
       if (spec.kind === "await" && !options.was) step.retiredConsumer = this.journal.retiredConsumerOf(spec);
@@ -259,6 +261,8 @@ export class Replay {
     if (options.late !== undefined && !parent.isNew) step.lateRoot = step;
     this.signals.onRequest(step);
     this.looseEnds.onRequest(step);
+    this.losers.onRequest();
+    this.carryOver.onRequest(step);
     this.#track(step, record);
     if (EFFECTS.includes(kind) || (BLOCKS.includes(kind) && !this.mayEnter(step))) {
       for (let block: Step | undefined = parent; block && !block.hasEffects; block = block.parent)
@@ -302,10 +306,12 @@ export class Replay {
       if (!this.hasEnded || this.isSettling) this.onBug(error);
     };
     scope.run({ code: { replay: this, step }, onUncaught }, () => {
-      new Promise((resolve) => resolve(body())).then(
-        (value) => this.#end(step, () => returnEntry(this, step, value)),
-        (error) => this.#end(step, () => failEntry(this, step, error)),
-      );
+      calledBy(undefined, () => {
+        new Promise((resolve) => resolve(asMain(body))).then(
+          (value) => this.#return(step, value),
+          (error) => this.#end(step, () => failEntry(this, step, error)),
+        );
+      });
     });
   }
 
@@ -320,6 +326,7 @@ export class Replay {
     if (step.isCancelled) return;
     step.isCancelled = true;
     this.open.leave(step);
+    if (step.isReplaced) return step.onResult?.(step.result!);
     if (step.hasResult) return this.signals.revoke(step);
     if (step.isStopping || !this.open.get(step.key)) return;
     step.isStopping = true;
@@ -409,6 +416,7 @@ export class Replay {
 
   #track(step: Step, record?: StepRecord): Step {
     step.turn = this.turn;
+    this.listeners.onRequest(step);
     this.open.add(step);
     if (record?.seq) {
       step.result = record;
@@ -439,6 +447,13 @@ export class Replay {
     else if (passed) this.diverged(passedStep(passed));
     else if (trial.matchesJournal) this.#reenter(trial.reentry);
     else this.lookahead = undefined;
+  }
+
+  /** The value is serialised last, so that it has what the listeners have added to it. */
+  #return(step: Step, value: unknown): void {
+    const end = (): boolean => (this.#end(step, () => returnEntry(this, step, value)), true);
+    if (step.block && !this.failure && this.#inTurn) this.listeners.end(step, end);
+    else end();
   }
 
   #end(step: Step, toEntry: () => Entry | undefined): void {

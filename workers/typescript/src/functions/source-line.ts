@@ -12,7 +12,7 @@ const FRAME = /^\s*at (?:async )?(?:[^/\\\n]*? \()?(.+):(\d+):\d+\)?$/gm;
 /** In a bundle without a source map, this is the bundle. All its frames then count as those of the SDK. */
 const OWN_FILE = isBundled ? (ownFrame()?.file ?? "") : __filename;
 const SDK = basename(OWN_FILE) === "source-line.js" ? dirname(dirname(OWN_FILE)) + sep : OWN_FILE;
-const ENTERING_FILES = ["replay.js", "operations.js", "retries.js", "race.js"].map((name) =>
+const ENTERING_FILES = ["replay.js", "operations.js", "retries.js", "race.js", "promise-graph.js"].map((name) =>
   join(dirname(OWN_FILE), name),
 );
 const caches = new WeakMap<object, Map<string, string>>();

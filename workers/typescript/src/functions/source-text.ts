@@ -1,4 +1,6 @@
 // Rough answers from the source text of the application's code, which is all that JavaScript reveals of a closure.
+import { readFileSync } from "node:fs";
+import { fileURLToPath } from "node:url";
 import { attempt } from "../errors.js";
 
 const MAX_CACHED = 1_000;
@@ -16,6 +18,7 @@ const WRITE = new RegExp(
 );
 
 const cache = new Map<string, boolean>();
+const functions = new Map<string, string>();
 
 /** True if this code assigns to a variable that it does not declare, or changes the object in one. */
 export function writesOuterVariable(code: unknown): boolean {
@@ -29,6 +32,29 @@ export function writesOuterVariable(code: unknown): boolean {
     if (cache.size < MAX_CACHED) cache.set(source, writes);
   }
   return writes;
+}
+
+export function readSource(file: string): string {
+  return attempt(() => readFileSync(file.startsWith("file:") ? fileURLToPath(file) : file, "utf8")) ?? "";
+}
+
+/** The text of the function that begins at `FILE:LINE:COLUMN`. It is empty if the file cannot be read. */
+export function functionAt(place: string): string {
+  let source = functions.get(place);
+  if (source !== undefined) return source;
+  const [, file = "", line, column] = /^(.*):(\d+):(\d+)$/.exec(place) ?? [];
+  const lines = readSource(file).split("\n");
+  const rest = lines.slice(Number(line) - 1).join("\n");
+  const text = withoutLiterals(rest.slice(Number(column) - 1));
+  let end = 0;
+  while (end < text.length && !";,)]}".includes(text[end]!)) {
+    const isBody = text[end] === "{";
+    end = ("([{".includes(text[end]!) ? closingBracket(text, end) : end) + 1;
+    if (isBody) break;
+  }
+  source = text.slice(0, end);
+  if (functions.size < MAX_CACHED) functions.set(place, source);
+  return source;
 }
 
 /** Removes comments and the content of strings, but keeps the lines. */

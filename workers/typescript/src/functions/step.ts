@@ -2,7 +2,9 @@ import { parse } from "../json.js";
 import type { Handler } from "../task.js";
 import { StepFailed, type StepPromise } from "./context.js";
 import type { SignalRef } from "./definition.js";
+import type { Handling } from "./listeners.js";
 import { opaque } from "./opaque-references.js";
+import { followThen, type Strand } from "./promise-graph.js";
 import type { StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
 
@@ -47,6 +49,8 @@ export class Step {
   /** The result that is queued or delivered. */
   result?: StepRecord;
   isDelivered = false;
+  /** Its result was due while its block was ending. */
+  isWithheld = false;
   /** The number of callbacks on its promise, apart from those of native races that it has lost. */
   listeners = 1;
   /** The turn in which the code requested it. */
@@ -61,6 +65,14 @@ export class Step {
   isCleanup = false;
   /** The code has awaited or cancelled it. */
   isAwaited = true;
+  /** The signal that has led to it. */
+  handling?: Handling;
+  /** The function that has requested it, and later the one that awaits it. */
+  strand?: Strand;
+  /** For a wait: the beginnings of the calling JavaScript functions, nearest first. */
+  places: string[] = [];
+  /** It is a member of `Promise.race` or `Promise.any`. */
+  isRaced = false;
   /** It has lost a native race. */
   isLoser = false;
   /** It was open when a promise lost a native race, or the result of such a step has led to it. */
@@ -78,7 +90,8 @@ export class Step {
   onReopen?: () => void;
 
   constructor(
-    readonly key: string,
+    /** It changes if a replaced wait waits again. */
+    public key: string,
     readonly spec: Spec,
     readonly parent?: Step,
   ) {
@@ -90,6 +103,11 @@ export class Step {
 
   get hasResult(): boolean {
     return !!this.result;
+  }
+
+  /** This step, and the blocks around it. */
+  chain(): Step[] {
+    return [this, ...(this.parent?.chain() ?? [])];
   }
 
   /** A step is ignored if nothing awaits it, and it holds a signal or is a losing wait that may still take one. */
@@ -129,7 +147,6 @@ export class StepHandle<T> implements StepPromise<T> {
     step?: Step,
     convert?: Convert,
     readonly cancel: () => void = () => {},
-    private readonly invalid: (message: string) => void = () => {},
   ) {
     this.#step = step;
     this.#promise = step ? this.#nextResult(step, convert) : new Promise(() => {});
@@ -157,9 +174,10 @@ export class StepHandle<T> implements StepPromise<T> {
       step.isAwaited = true;
       step.listeners++;
       step.updateIgnored();
-      if (this.#refusesAwait(step)) return new Promise(() => {});
     }
-    return this.#promise.then(onValue, onError);
+    const [promise, strand] = followThen([onValue, onError], () => this.#promise.then(onValue, onError));
+    if (step) step.strand = strand;
+    return promise;
   }
 
   catch<B = never>(onError?: ((error: unknown) => B | PromiseLike<B>) | null): Promise<T | B> {
@@ -173,7 +191,6 @@ export class StepHandle<T> implements StepPromise<T> {
   #nextResult(step: Step, convert?: Convert): Promise<T> {
     return new Promise((resolve, reject) => {
       step.onResult = (result) => {
-        if (this.#refusesAwait(step)) return;
         const { payload, error } = result;
         const value = payload === undefined ? undefined : parse(payload);
         // The code may await the step only later.
@@ -182,15 +199,5 @@ export class StepHandle<T> implements StepPromise<T> {
         else resolve((convert && !step.isSkipped ? convert(value ?? null, result, step) : opaque(value ?? null)) as T);
       };
     });
-  }
-
-  /** The code does not expect this cancel, so its error must not fail and compensate the function. */
-  #refusesAwait(step: Step): boolean {
-    if (!step.isReplaced || step.isCancelled || step.listeners === 0 || step.parent!.isPast) return false;
-    this.invalid(
-      `${step.toString()} lost a race, and a later wait for ${step.spec.target} has replaced it; ` +
-        "await a new wait instead, or keep it alive with `.then(…)` before the race",
-    );
-    return true;
   }
 }

@@ -6,7 +6,8 @@ import { contractsOf, type FunctionDefinition } from "./definition.js";
 import { splitJournal } from "./finished-blocks.js";
 import { sourceOf } from "./document.js";
 import { parentOf, type StepRecord } from "./protocol.js";
-import { Replay, type ReplayOptions } from "./replay.js";
+import { Replay } from "./replay.js";
+import type { ReplayOptions } from "./replay-options.js";
 import { runTurn } from "./scheduler.js";
 
 /** The default limit of a node. */
@@ -75,8 +76,10 @@ function start(functions: Functions, task: TestTask, records: StepRecord[], opti
   const path = parentOf(task.step_id);
   const invocation = { executionId, run, path, input, seed, maxPayloadBytes: MAX_PAYLOAD_BYTES };
   // The code does not change during a test.
-  const [required] = splitJournal(records);
-  return new Replay(definition, invocation, required, options);
+  const [required, inner] = splitJournal(records);
+  const replay = new Replay(definition, invocation, required, options);
+  replay.listeners.noteWaits(inner);
+  return replay;
 }
 
 async function respond(replay: Replay): Promise<object> {

@@ -21,6 +21,9 @@ export function isInCollectingBranch(parent: Step): boolean {
   return false;
 }
 
+/** The `excerpt` of a wait whose signal the code seems to store outside its block. */
+export const COLLECTED = "collected";
+
 export class UnusedSignals {
   /** The `seq` of the last delivered result. */
   seen = 0;
@@ -48,7 +51,6 @@ export class UnusedSignals {
     step.isDelivered = true;
     step.updateIgnored();
     if (kind !== "await" || !step.isLoser) return;
-    step.isReplaced = error?.code === "STEP_CANCELLED";
     if (step.isCancelled && !error && !isRevocable && !this.replay.isRepeatedTurn) {
       this.replay.warn(`${step.key} has consumed a signal ${target}, but was stopped before the code could use it`);
     }
@@ -57,6 +59,8 @@ export class UnusedSignals {
   /** Call it before the entry that ends the block. */
   onEnd(block: Step): void {
     for (const step of [...(block.block?.ignored ?? [])]) if (step.isDelivered) this.revoke(step);
+    for (const step of [...(block.block?.open ?? [])]) if (step.isWithheld) this.revoke(step);
+    this.replay.losers.onEnd(block);
   }
 
   /** Cancels the losers whose rivals the code now waits for. Call it when the code is blocked. */
@@ -66,7 +70,7 @@ export class UnusedSignals {
       if (!loser.parent!.block?.ignored.has(loser) || !open.get(rival.key)) return false;
       if (rival.listeners === 0) return true;
       if (loser.result) this.revoke(loser, rival);
-      else this.#cancel(loser, rival);
+      else this.cancel(loser, rival);
       return false;
     });
   }
@@ -83,12 +87,18 @@ export class UnusedSignals {
       open.add(step);
       step.onReopen?.();
     }
-    step.result = undefined;
-    step.isDelivered = false;
-    this.#cancel(step, before, Math.min(this.seen, result.seq - 1));
+    this.takeBack(step, before);
   }
 
-  #cancel(step: Step, before?: Step, seen = this.seen): void {
+  /** Has the node return the signal of a revocable result. */
+  takeBack(step: Step, before?: Step): void {
+    const seen = Math.min(this.seen, step.result!.seq - 1);
+    step.result = undefined;
+    step.isDelivered = false;
+    this.cancel(step, before, seen);
+  }
+
+  cancel(step: Step, before?: Step, seen = this.seen): void {
     const parent = step.parent!;
     step.isStopping = true;
     step.updateIgnored();

@@ -1,0 +1,182 @@
+// Delays a return or `continueAsNew` until the background code has handled the signals that it has received.
+//
+// A step handles a signal if that signal, or the result of a step that handles it, has led to it. While such a step is
+// open, the block is ending: its code goes on, but gets no further signal.
+import { scope } from "../scope.js";
+import { blocksAround, namePath } from "./finished-blocks.js";
+import { BLOCKS, isOwnStep, specOf } from "./journal.js";
+import { isAbandoned } from "./losers.js";
+import { runningStrand, type Strand } from "./promise-graph.js";
+import { iterationOf, type StepRecord } from "./protocol.js";
+import type { Replay } from "./replay.js";
+import type { Step } from "./step.js";
+
+const SLEEPS = ["sleep", "sleep_until"];
+// Beyond one of these, the code after a signal counts as an endless poll, which would hold the end for ever.
+const MAX_STEPS = 1_000;
+const MAX_REPEATED_SLEEPS = 20;
+const MAX_REPEATED_SLEEP_MS = 60_000;
+
+/** The work that one signal has led to. */
+export class Handling {
+  #isPolling = false;
+  #steps = 0;
+  readonly #sleeps = new Map<string, number>();
+
+  constructor(
+    /** The key of the wait. */
+    readonly wait: string,
+    /** The block around the wait. */
+    readonly block: Step,
+    readonly task: Strand | undefined,
+    readonly turn: number,
+    /** The handling that has led to the wait. */
+    readonly previous?: Handling,
+  ) {}
+
+  /** Call it with the result of the step, when it is known whether a sleep is only a time limit. */
+  add(step: Step): void {
+    this.#isPolling ||= ++this.#steps >= MAX_STEPS;
+    if (!SLEEPS.includes(step.spec.kind) || isTimeLimit(step)) return;
+    this.#isPolling = this.isEndless(step);
+    this.#sleeps.set(namePath(step.key), this.#repeats(step) + 1);
+  }
+
+  /** True if this open step shows that the code polls. */
+  isEndless(step: Step): boolean {
+    const repeats = this.#repeats(step);
+    return this.#isPolling || repeats > MAX_REPEATED_SLEEPS || repeats * (step.spec.ms ?? 0) > MAX_REPEATED_SLEEP_MS;
+  }
+
+  #repeats(step: Step): number {
+    return this.#sleeps.get(namePath(step.key)) ?? 0;
+  }
+}
+
+interface Ending {
+  /** Sends the end. Returns false if it needs further turns. */
+  finish: () => boolean;
+  turn: number;
+  /** The handling that has led to the end. */
+  cause?: Handling;
+}
+
+export class Listeners {
+  #current?: Handling;
+  readonly #endings = new Map<Step, Ending>();
+  /** The name paths of the blocks that have waits. A replay does not enter the finished ones. */
+  readonly #waitingBlocks = new Set<string>();
+
+  constructor(private readonly replay: Replay) {}
+
+  /** Takes the records inside finished blocks. */
+  noteWaits(records: readonly StepRecord[]): void {
+    for (const record of records) if (specOf(record).kind === "await") this.#noteWait(record.step);
+  }
+
+  onRequest(step: Step): void {
+    step.handling = this.#current;
+    step.strand = runningStrand();
+    if (step.spec.kind === "await") this.#noteWait(step.key);
+  }
+
+  onDelivery(step: Step, { error }: StepRecord): void {
+    this.#current = step.handling;
+    if (step.spec.kind !== "await") step.handling?.add(step);
+    if (error || iterationOf(step.key)) return;
+    // A block that begins in an ending one gets no signal.
+    const isSignal = this.#hasWaits(step) && this.#around(step).every(({ turn }) => step.turn <= turn);
+    if (isSignal || step.spec.kind === "await") {
+      this.#current = new Handling(step.key, step.parent!, taskOf(step), this.replay.turn, step.handling);
+    }
+  }
+
+  /** True if the code must not get this result, because its block is ending. */
+  withholds(step: Step, result: StepRecord): boolean {
+    const isUnrecorded = step.isPast && step.isNew && step.lateRoot !== step;
+    return (!!result.isRevocable || isUnrecorded) && this.#around(step).length > 0;
+  }
+
+  /** Calls `finish` as soon as the listeners of the block are idle. Only the first end of a block counts. */
+  end(block: Step, finish: () => boolean): void {
+    if (this.#endings.has(block)) return;
+    const store = scope.getStore() ?? {};
+    this.#endings.set(block, { finish: () => scope.run(store, finish), turn: this.replay.turn, cause: this.#current });
+    this.replay.looseEnds.onReturn(block);
+    this.#endIfIdle(block);
+  }
+
+  /** The keys of the waits whose signals have led to the end of the block. */
+  causesOfEnd(block: Step): Set<string> {
+    const keys = new Set<string>();
+    for (let it = this.#endings.get(block)?.cause; it; it = it.previous) keys.add(it.wait);
+    return keys;
+  }
+
+  /** Call it at the end of each turn. */
+  review(): void {
+    for (const block of [...this.#endings.keys()].sort((a, b) => b.depth - a.depth)) this.#endIfIdle(block);
+  }
+
+  isBusy(step: Step, ending: Step): boolean {
+    const isPassive = step.spec.kind === "await" || step.result?.isRevocable || isTimeLimit(step);
+    if (isPassive || isOwnStep(step.key) || step.isCancelled || isAbandoned(step)) return false;
+    if (step.block?.open.size) return [...step.block.open].some((inner) => this.isBusy(inner, ending));
+    if (this.#hasWaits(step) && !step.block) return true;
+    return this.#isInBackground(step, ending) && !step.handling!.isEndless(step);
+  }
+
+  #endIfIdle(block: Step): void {
+    const { replay } = this;
+    const ending = this.#endings.get(block)!;
+    if (block.block && !replay.failure) {
+      const open = [...block.block.open];
+      if (open.length > 0 && (this.#isBehind(block) || open.some((step) => this.isBusy(step, block)))) return;
+      const poll = open.find((step) => step.handling?.isEndless(step) && this.#isInBackground(step, block));
+      if (!ending.finish()) return;
+      if (poll && !block.isPast) replay.warn(`${poll.toString()} counts as an endless poll, so ${block.key} stops it`);
+    }
+    this.#endings.delete(block);
+  }
+
+  /** A replay skips finished blocks, so it may not see why the first run has waited. */
+  #isBehind(block: Step): boolean {
+    const { journal, options, root } = this.replay;
+    if (block.isPast) return !!options.blockTrial?.hasMissingIn(block.key);
+    return block === root ? !journal.isReplayed : !journal.isReplayedBelow(block.key);
+  }
+
+  /** True if the step handles a signal that the ending code has not waited for itself. */
+  #isInBackground(step: Step, ending: Step): boolean {
+    const { handling } = step;
+    if (!handling || !handling.block.chain().includes(ending)) return false;
+    let passed = this.#endings.get(ending)?.cause;
+    while (passed && passed.turn > handling.turn) passed = passed.previous;
+    if (passed !== handling) return true;
+    const { task } = handling;
+    return !!task && !(task.isMain && handling.block === ending) && step.chain().some((it) => taskOf(it) === task);
+  }
+
+  #noteWait(key: string): void {
+    for (const block of blocksAround(key)) this.#waitingBlocks.add(namePath(block));
+  }
+
+  #hasWaits({ key, spec }: Step): boolean {
+    return BLOCKS.includes(spec.kind) && this.#waitingBlocks.has(namePath(key));
+  }
+
+  #around(step: Step): Ending[] {
+    return this.#endings.size === 0 ? [] : step.parent!.chain().flatMap((it) => this.#endings.get(it) ?? []);
+  }
+}
+
+/** The outermost function that waits for the step. */
+function taskOf(step: Step): Strand | undefined {
+  return step.strand?.lineage().at(-1);
+}
+
+/** True for a sleep that only bounds other steps. */
+function isTimeLimit({ spec, parent, isRaced }: Step): boolean {
+  const isBranch = parent?.parent?.spec.kind === "race" && !parent.hasEffects;
+  return SLEEPS.includes(spec.kind) && (isRaced || parent?.spec.kind === "race" || isBranch);
+}

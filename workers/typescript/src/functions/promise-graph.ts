@@ -1,0 +1,133 @@
+// Finds the async functions that wait for a step. A promise does not show that, so V8's promise hooks follow a turn.
+//
+// They report each new promise, and its parent if it comes from `then` or `await`. An `await` of a step creates a
+// wrapper whose parent is the promise of the async function. The caller of a function is not reported. It is taken to
+// be the function that has begun just before without awaiting, or else the one that the current job continues.
+import { promiseHooks } from "node:v8";
+
+export class Strand {
+  /** The number of `await`s and callbacks that need its outcome. */
+  uses = 0;
+  /** Set once this promise, or one that `then` derives from it, has lost a native race. */
+  loss?: { member: Strand; isSettled: boolean };
+  /** It stands for an `await` of a step. */
+  isWrapper = false;
+  /** For the result of a step's `then`: the callback. */
+  callback?: unknown;
+  /** It runs the body of a block. */
+  isMain = false;
+
+  constructor(
+    public parent?: Strand,
+    public caller?: Strand,
+  ) {}
+
+  /** The promise at the start of its chain of `then`s. */
+  get root(): Strand {
+    return [...this.#chain()].at(-1)!;
+  }
+
+  /** It has lost a native race, and nothing else needs its outcome. */
+  get isAbandoned(): boolean {
+    const member = this.loss?.member;
+    return !!member && [...member.#chain()].every((it) => it.uses <= (it === member ? 0 : 1));
+  }
+
+  /** This function and those that await it, up to the first loser of a race. */
+  lineage(): Strand[] {
+    const strands: Strand[] = [this];
+    for (let it = strands[0]!; !it.loss && it.uses > 0 && it.caller; it = it.caller) strands.push(it.caller);
+    return strands;
+  }
+
+  /** The function that a job of this promise continues. */
+  get continued(): Strand | undefined {
+    const [root, child] = [...this.#chain()].reverse();
+    return !child || child.isWrapper ? root : root!.caller;
+  }
+
+  *#chain(): Generator<Strand> {
+    yield this;
+    // A queue that is made of `then`s can be very long.
+    for (let it = this.parent, depth = 0; it && depth < MAX_CHAIN; it = it.parent, depth++) yield it;
+  }
+}
+
+const MAX_CHAIN = 16;
+const strands = new WeakMap<object, Strand>();
+let stopHooks: (() => void) | undefined;
+/** The promise of the current job, until that job creates another. */
+let fresh: Strand | undefined;
+let continued: Strand | undefined;
+/** The newest function that has neither awaited nor returned. */
+let begun: Strand | undefined;
+
+const hooks = {
+  init(promise: Promise<unknown>, parent?: Promise<unknown>): void {
+    const strand = parent ? new Strand(strandOf(parent)) : new Strand(undefined, runningStrand());
+    if (strand.parent) strand.parent.uses++;
+    strands.set(promise, strand);
+    begun = parent ? undefined : strand;
+    fresh = undefined;
+  },
+  before(promise: Promise<unknown>): void {
+    fresh = strands.get(promise);
+    continued = fresh?.continued;
+    begun = undefined;
+  },
+  settled(promise: Promise<unknown>): void {
+    if (begun && begun === strands.get(promise)) begun = begun.caller;
+  },
+};
+
+export function followPromises(): void {
+  stopHooks ??= promiseHooks.createHook(hooks) as () => void;
+}
+
+export function stopFollowingPromises(): void {
+  stopHooks?.();
+  stopHooks = fresh = continued = begun = undefined;
+}
+
+export function strandOf(promise: object): Strand {
+  return strands.get(promise) ?? strands.set(promise, new Strand()).get(promise)!;
+}
+
+export function runningStrand(): Strand | undefined {
+  return begun ?? continued;
+}
+
+/** Runs code of the SDK, whose promises belong to `caller` and leave the running function as it is. */
+export function calledBy<T>(caller: Strand | undefined, code: () => T): T {
+  const outer = { begun, continued };
+  begun = undefined;
+  continued = caller;
+  try {
+    return code();
+  } finally {
+    ({ begun, continued } = outer);
+  }
+}
+
+/** Runs the body of a block. */
+export function asMain<T>(body: () => T): T {
+  return calledBy(Object.assign(new Strand(), { isMain: true }), body);
+}
+
+/** Runs the `then` of a step. Returns its promise, and the function that waits for the step. */
+export function followThen<T>(callbacks: unknown[], then: () => Promise<T>): [Promise<T>, Strand | undefined] {
+  if (!stopHooks) return [then(), undefined];
+  const wrapper = callbacks.every(isNative) ? fresh : undefined;
+  const caller = runningStrand();
+  const promise = calledBy(caller, then);
+  if (!wrapper) {
+    return [promise, Object.assign(strandOf(promise), { parent: undefined, caller, callback: callbacks[0] ?? true })];
+  }
+  wrapper.isWrapper = true;
+  if (wrapper.parent) wrapper.parent.uses--;
+  return [promise, wrapper.root];
+}
+
+function isNative(callback: unknown): boolean {
+  return typeof callback === "function" && !callback.name && String(callback).endsWith("[native code] }");
+}
