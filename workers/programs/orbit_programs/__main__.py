@@ -4,6 +4,8 @@ import argparse
 import json
 import os
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from .generator import Host
@@ -15,21 +17,25 @@ WORKERS = Path(__file__).parents[2]
 
 def main() -> int:
     options = _parser().parse_args()
-    figures = {}
-    failures = 0
-    for name in options.language or LANGUAGES:
-        language = LANGUAGES[name](getattr(options, f"{name}_sdk"))
-        for host in (it for it in Host if getattr(options, it)):
-            runner = Runner(os.environ["ORBIT_BIN"], language, host, options.shrink)
-            for report in runner.failures(range(options.seed, options.seed + getattr(options, host))):
-                failures += 1
-                print(report, end="\n\n", flush=True)
-            figures[f"{name}, {host}"] = counts = dict(+runner.counts)
-            print(f"{name}, {host} host: " + "; ".join(f"{what}: {n}" for what, n in counts.items()), flush=True)
+    languages = [LANGUAGES[name](getattr(options, f"{name}_sdk")) for name in options.language or LANGUAGES]
+    hosts = [host for host in Host if getattr(options, host)]
+    runners = [Runner(os.environ["ORBIT_BIN"], it, host, options.shrink) for it in languages for host in hosts]
+    # A batch on a node mostly waits, so the runners share the machine.
+    with ThreadPoolExecutor() as pool:
+        figures = dict(pool.map(partial(_run, options), runners))
     if options.figures:
         seeds = sum(getattr(options, host) for host in Host)
         options.figures.write_text(json.dumps({"seeds": seeds, "figures": figures}))
-    return int(failures > 0)
+    return int(any(runner.counts["failures"] for runner in runners))
+
+
+def _run(options: argparse.Namespace, runner: Runner) -> tuple[str, dict[str, int]]:
+    for report in runner.failures(range(options.seed, options.seed + getattr(options, runner.host))):
+        print(f"{report}\n", flush=True)
+    title = f"{runner.language.name}, {runner.host}"
+    counts = dict(+runner.counts)
+    print(f"{title} host: " + "; ".join(f"{what}: {n}" for what, n in counts.items()), flush=True)
+    return title, counts
 
 
 def _parser() -> argparse.ArgumentParser:

@@ -32,17 +32,19 @@ class Case:
         return edits.apply(self.edit, self.program) if self.edit else self.program
 
 
-# The blocks of each compound form: `A` holds any statement, and `S` only steps that succeed.
+# The blocks of each compound form: `A` holds any statement, `S` only steps that succeed, and `H` also sleeps.
 BLOCKS = {
     **dict.fromkeys((Form.SCOPE, Form.TYPED_SCOPE, Form.TIMEOUT, Form.RACE_TIMER, Form.CANCEL_STEP, *REPEATED), "A"),
     **dict.fromkeys((Form.GATHER, Form.TASK_GROUP, Form.RACE, Form.RACE_NATIVE, Form.CATCH, Form.FINALLY), "AA"),
     **dict.fromkeys((Form.CANCEL_SCOPE, Form.OUTER_FLAG, Form.OUTER_TOTAL), "AA"),
-    **dict.fromkeys((Form.LISTEN, Form.LISTEN_CANCEL), "SA"),
+    **dict.fromkeys((Form.LISTEN, Form.LISTEN_CANCEL), "HA"),
     **dict.fromkeys((Form.LISTEN_FAILURE, Form.LISTEN_BUG), "A"),
     Form.SPAWN: "S",
 }
 # `orbit test` runs no body, and does not look into finished blocks.
 NODE_FORMS = (Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.OUTER_FLAG, Form.OUTER_TOTAL)
+# These have fixed places in the function's own body.
+PLACED_FORMS = (Form.GATE, Form.FLAG, Form.COLLECT)
 COMMON_FORMS = (Form.STEP, Form.STEP, Form.CALL, Form.SCOPE, Form.PUBLISH)
 
 
@@ -52,9 +54,10 @@ def generate(seed: int, host: Host) -> Case:
     body = generator.block(0, random.randint(2, 4))
     program = Program(body, runs=random.choice((1, 1, 1, 2)))
     if host is Host.SIMULATED:
-        return Case(seed, program)
+        return Case(seed, generator.with_flag(program))
     # The two passes of `orbit test` would each generate an id, and so differ.
     program = generator.with_gate(replace(program, generates_id=random.random() < 0.15))
+    program = generator.with_flag(generator.with_collector(program))
     return Case(seed, program, edits.choose(random, program) if random.random() < 0.6 else None)
 
 
@@ -63,7 +66,7 @@ class _Generator:
         self._random = random
         self._ids = itertools.count(1)
         self._size = 0
-        forms = [form for form in Form if form is not Form.GATE and (host is Host.NODE or form not in NODE_FORMS)]
+        forms = [form for form in Form if form not in PLACED_FORMS and (host is Host.NODE or form not in NODE_FORMS)]
         # With only a few forms per program, each meets itself and the others in many positions.
         self._forms = [*COMMON_FORMS, *random.sample(forms, 6)]
 
@@ -81,6 +84,20 @@ class _Generator:
         else:
             program = replace(program, body=self._insert(program.body, gate))
         return replace(program, body=(*program.body, self._statement(Form.STEP, 0)))
+
+    def with_collector(self, program: Program) -> Program:
+        if self._random.random() >= 0.1:
+            return program
+        return replace(program, body=self._insert(program.body, Statement(Form.COLLECT, next(self._ids))))
+
+    def with_flag(self, program: Program) -> Program:
+        """Ends the body with a listener that only sets a variable. The SDKs cannot judge one after outer writes."""
+        writes_outside = any(
+            it.form in (Form.OUTER_FLAG, Form.OUTER_TOTAL, Form.COLLECT) for it in program.statements()
+        )
+        if program.runs == 1 or writes_outside or self._random.random() >= 0.4:
+            return program
+        return replace(program, body=(*program.body, Statement(Form.FLAG, next(self._ids))))
 
     def _insert(self, block: Block, statement: Statement) -> Block:
         index = self._random.randint(min(1, len(block)), len(block))
@@ -102,4 +119,5 @@ class _Generator:
         length = self._random.choice((1, 1, 2))
         if kind == "A":
             return self.block(depth, length)
-        return tuple(self._statement(self._random.choice((Form.STEP, Form.CALL)), depth) for _ in range(length))
+        forms = (Form.STEP, Form.CALL, Form.SLEEP) if kind == "H" else (Form.STEP, Form.CALL)
+        return tuple(self._statement(self._random.choice(forms), depth) for _ in range(length + (kind == "H")))

@@ -88,12 +88,16 @@ class _Interpreter:
         self.expectation = Expectation()
         # The actions of the current scope that can still be running when it returns.
         self._unawaited: list[Action] = []
+        # The actions of its listeners. A return waits for them, but a failure does not.
+        self._handled: list[Action] = []
         self._actions = self.expectation.actions
 
     def scope(self, block: Block, v: int, at: str) -> int:
         start = len(self._actions)
         outer = self._unawaited
+        outer_handled = self._handled
         self._unawaited = []
+        self._handled = []
         try:
             for statement in block:
                 if statement is block[-1] and statement.form is Form.SPAWN:
@@ -105,10 +109,12 @@ class _Interpreter:
                 self.expectation.may_suspend = True
             return v
         except _Failed:
+            _stop(self._handled, Refund.MUST)
             _refund(self._actions[start:], Refund.MUST)
             raise
         finally:
             self._unawaited = outer
+            self._handled = outer_handled
 
     def _block(self, block: Block, v: int, at: str) -> int:
         for statement in block:
@@ -128,15 +134,17 @@ class _Interpreter:
                 raise _Failed
             case Form.RAISE:
                 raise _Failed
-            case Form.SLEEP | Form.OVERDUE_SLEEP | Form.PUBLISH | Form.MALFORMED_WAIT:
+            case Form.SLEEP | Form.OVERDUE_SLEEP | Form.PUBLISH | Form.MALFORMED_WAIT | Form.FLAG:
                 return v
             case Form.GATE:
                 self._report(it, label)
                 return v
             case Form.WAIT | Form.TIMED_WAIT:
                 return v + self._report(it, label)
-            case Form.SELECT | Form.SELECT_SCOPES | Form.SELECT_NATIVE | Form.SELECT_NO_CANCEL:
+            case Form.SELECT | Form.SELECT_SCOPES | Form.SELECT_NATIVE | Form.SELECT_NO_CANCEL | Form.SELECT_HELPERS:
                 return v + self._report(it, label)
+            case Form.COLLECT:
+                return v + sum(self._report(it, f"{label}.{n}") for n in range(self._count(it, label)))
             case Form.SCOPE | Form.RACE_TIMER:
                 return self.scope(it.blocks[0], v, at)
             case Form.TYPED_SCOPE:
@@ -184,6 +192,10 @@ class _Interpreter:
         if label not in self._reports:
             raise _Undecided
         return self._reports[label]
+
+    def _count(self, it: Statement, label: str) -> int:
+        """A report of the number of signals, negated so that it is no payload."""
+        return -self._report(it, label)
 
     def _branch(self, code: Callable[[], int]) -> tuple[Outcome, list[Action]]:
         start = len(self._actions)
@@ -260,9 +272,13 @@ class _Interpreter:
                 self._block(it.blocks[0], note, f"{label}.{n}/")
             return 0
 
-        actions = self._background(listen, Refund.MAY)
-        if it.form is not Form.LISTEN_CANCEL:
-            self._unawaited += actions
+        if it.form is Form.LISTEN:
+            _, actions = self._branch(listen)
+            _stop(actions[-1:], Refund.MAY)  # The report of a signal that has not arrived.
+            self._handled += actions
+        else:
+            actions = self._background(listen, Refund.MAY)
+            self._unawaited += actions if crashes else []
         v = self._block(it.blocks[-1], v, at)
         if crashes:
             self._report(it, label)

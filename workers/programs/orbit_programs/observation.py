@@ -1,7 +1,7 @@
 """The behaviour of one execution, as both hosts report it."""
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum, auto
 from typing import Any
@@ -43,6 +43,8 @@ class Observation:
     buffered_signals: int = 0
     consumed_signals: list[tuple[int, Any]] = field(default_factory=list)
     """The id of the waiting statement, and the payload. A signal that went back to the buffer does not count."""
+    forgotten_flags: list[int] = field(default_factory=list)
+    """The signals that have only set a variable, after the last step of a run that has continued as new."""
     was_listed: bool = False
     """A step was suspended while the code went on, which lists the execution as a problem."""
     replay_difference: str = ""
@@ -59,9 +61,30 @@ def has_stopped(event: Event) -> bool:
     )
 
 
-def read_history(events: Iterable[Event]) -> Observation:
+def _name_of(event: Event) -> str:
+    return str(event.get("step", "")).rpartition(".")[2].partition("@")[0]
+
+
+def _forgotten_flags(events: Sequence[Event]) -> Iterator[int]:
+    flags: dict[str, int] = {}
+    for event in events:
+        name = _name_of(event)
+        is_flag = re.fullmatch(r"flag\d+", name)
+        is_passive = not name or name.startswith(("flag", "continue_as_new")) or name == event["step"]
+        if event["type"] == "WorkflowCreated":
+            yield from flags.values()
+            flags.clear()
+        elif event["type"] == "StepSucceeded" and is_flag:
+            flags[event["step"]] = event["output"]
+        elif event["type"] == "SignalReturned":
+            flags.pop(event["step"], None)
+        elif event["type"] in ("StepAdded", "StepSucceeded") and not is_passive:
+            flags.clear()
+
+
+def read_history(events: Sequence[Event]) -> Observation:
     """Reads the events of all runs. The host adds the effects, which a history does not prove."""
-    seen = Observation()
+    seen = Observation(forgotten_flags=list(_forgotten_flags(events)))
     run = 0
     consumer = None
     consumed: dict[tuple[int, str], tuple[int, Any]] = {}
@@ -69,7 +92,7 @@ def read_history(events: Iterable[Event]) -> Observation:
     is_carried = False
     for event in events:
         step = event.get("step", "")
-        name = step.rpartition(".")[2].partition("@")[0]
+        name = _name_of(event)
         match event["type"]:
             case "WorkflowCreated" | "WorkflowStarted":
                 is_carried = event["type"] == "WorkflowCreated" and event["run"] > 1

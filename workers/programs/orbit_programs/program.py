@@ -39,6 +39,8 @@ class Form(StrEnum):
     SELECT_SCOPES = auto()
     SELECT_NATIVE = auto()
     SELECT_NO_CANCEL = auto()
+    SELECT_HELPERS = auto()
+    COLLECT = auto()
     SCOPE = auto()
     TYPED_SCOPE = auto()
     TIMEOUT = auto()
@@ -59,6 +61,7 @@ class Form(StrEnum):
     LISTEN_CANCEL = auto()
     LISTEN_FAILURE = auto()
     LISTEN_BUG = auto()
+    FLAG = auto()
     SPAWN = auto()
     OUTER_FLAG = auto()
     OUTER_TOTAL = auto()
@@ -66,7 +69,7 @@ class Form(StrEnum):
 
 CHARGES = (Form.STEP, Form.CALL, Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.CAMEL_CASE)
 QUOTES = (Form.TYPED_STEP, Form.TYPED_CALL, Form.UNTYPED_STEP)
-SELECTS = (Form.SELECT, Form.SELECT_SCOPES, Form.SELECT_NATIVE, Form.SELECT_NO_CANCEL)
+SELECTS = (Form.SELECT, Form.SELECT_SCOPES, Form.SELECT_NATIVE, Form.SELECT_NO_CANCEL, Form.SELECT_HELPERS)
 LISTENERS = (Form.LISTEN, Form.LISTEN_CANCEL, Form.LISTEN_FAILURE, Form.LISTEN_BUG)
 REPEATED = (Form.LOOP, Form.REPEAT, Form.FAN_OUT, Form.AS_COMPLETED)
 
@@ -105,7 +108,8 @@ class Statement:
             return ("note",)
         if self.form in (Form.WAIT, Form.TIMED_WAIT):
             return ("left" if self.id % 2 else "right",)
-        return {Form.GATE: ("go",), Form.MALFORMED_WAIT: ("dated",)}.get(self.form, ())
+        others = {Form.GATE: "go", Form.MALFORMED_WAIT: "dated", Form.FLAG: "stop", Form.COLLECT: "item"}
+        return (others[self.form],) if self.form in others else ()
 
 
 @dataclass(frozen=True)

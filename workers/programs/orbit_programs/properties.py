@@ -144,9 +144,9 @@ def _stop(case: Case, expected: Expectation, seen: Observation) -> Iterator[Viol
 
 
 def _received(expected: Expectation, seen: Observation) -> list[tuple[Action, int]]:
-    """The signals that have reached the code. A report without a signal has the value 0."""
+    """The signals that have reached the code. A report without a signal has no positive value."""
     actions = {it.label: it for it in expected.actions if it.statement.signals}
-    return [(actions[label], payload) for label, payload in seen.reports if label in actions and payload]
+    return [(actions[label], payload) for label, payload in seen.reports if label in actions and payload > 0]
 
 
 def _signals_received(expected: Expectation, seen: Observation) -> Iterator[Violation]:
@@ -159,7 +159,11 @@ def _signals_received(expected: Expectation, seen: Observation) -> Iterator[Viol
 
 
 def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
+    for payload in seen.forgotten_flags:
+        yield Violation(Kind.LOST_SIGNAL, f"{payload} has only set a variable, and has not reached the next run")
+    flags = {it.id for it in case.program.statements() if it.form is Form.FLAG}
     received = {payload for _, payload in _received(expected, seen)}
+    received |= {payload for id, payload in seen.consumed_signals if id in flags}
     # The code gets an error in place of a malformed signal.
     valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
     malformed = len(seen.consumed_signals) - len(valid)

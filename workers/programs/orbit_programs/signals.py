@@ -5,7 +5,7 @@ from typing import Any
 
 from .program import ITEMS, REPEATED, Block, Program
 
-FIRST_PAYLOADS = {"left": 1000, "right": 2000, "note": 3000, "go": 4000}
+FIRST_PAYLOADS = {"left": 1000, "right": 2000, "note": 3000, "go": 4000, "stop": 5000, "item": 6000}
 AWAITED = ("left", "right", "go")
 """A program ends only if each wait for one of these gets a signal."""
 

@@ -63,7 +63,7 @@ def test_wait_needs_its_report():
 
 def test_listener_handles_each_reported_signal():
     listener = statement("listen", 1, [step(2)], [step(3)])
-    assert summary(listener, reports={"0/1.0": 7}) == (["0/1.0?", "0/1.0/2=7?", "0/1.1?", "0/3=1"], {38})
+    assert summary(listener, reports={"0/1.0": 7}) == (["0/1.0", "0/1.0/2=7", "0/1.1?", "0/3=1"], {38})
 
 
 def test_task_at_the_end_of_a_scope_is_required():

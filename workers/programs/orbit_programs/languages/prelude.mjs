@@ -49,12 +49,12 @@ export const chargeTask = worker.task("charge", { version }, charge);
 export const refund = worker.task("refund", { version }, (step) => record({ refunds: step.idempotency_key }));
 
 const numbered = (name) => signalRef(name, { payload: z.number() });
-export const [left, right, note, go] = ["left", "right", "note", "go"].map(numbered);
+export const [left, right, note, go, stop, item] = ["left", "right", "note", "go", "stop", "item"].map(numbered);
 export const dated = signalRef("dated", { payload: Quote });
 
 /** Registers a function. A refusal must not keep the other programs from running. */
 export function program(name, options, code) {
-  const uses = [chargeTask, quoteTask, refund, left, right, note, go, dated];
+  const uses = [chargeTask, quoteTask, refund, left, right, note, go, stop, item, dated];
   try {
     functions.push(worker.function(name, { version, uses, ...options }, code));
   } catch ({ message }) {

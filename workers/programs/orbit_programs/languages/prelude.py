@@ -98,13 +98,14 @@ def refund(step: dict[str, Any]) -> None:
     _record(refunds=step["idempotency_key"])
 
 
-left, right, note, go = (Signal(name, int) for name in ("left", "right", "note", "go"))
+left, right, note, go, stop, item = (Signal(name, int) for name in ("left", "right", "note", "go", "stop", "item"))
 dated = Signal("dated", Quote)
 
 
 def program(name: str, retired: Sequence[str]) -> Callable[[Code], None]:
     """Registers a function. A refusal must not keep the other programs from running."""
-    register = worker.function(name, uses=[charge, quote, refund, left, right, note, go, dated], retired=retired)
+    signals = (left, right, note, go, stop, item, dated)
+    register = worker.function(name, uses=[charge, quote, refund, *signals], retired=retired)
 
     def decorate(code: Code) -> None:
         try:
