@@ -5,8 +5,10 @@ from contextlib import suppress
 
 import pytest
 from function_support import event
-from orbit_sdk import StepFailed
+from orbit_sdk import Signal, StepFailed
 from test_function_signals import A, B, next_signal, park, send
+
+CLOSE = Signal("close", int)
 
 
 async def transfer(ctx, bank, cents):
@@ -212,3 +214,23 @@ async def test_wait_says_that_its_block_collects_outside(app, is_outside):
     await app.run(code, B)
     added = await event(app.execution, "StepAdded", "main.batch@1.next@1")
     assert added["spec"].get("excerpt") == ("collected" if is_outside else None)
+
+
+@pytest.mark.parametrize("loser", LOSERS)
+async def test_loser_in_a_branch_that_the_node_stops_keeps_no_signal(app, loser):
+    async def code(_, ctx):
+        async def branch():
+            await lose(ctx, LOSERS[loser](ctx))
+            await ctx.wait_for_signal("ready", A)
+            await ctx.publish("state", "ready")
+            await ctx.sleep("day", "1d")
+
+        await ctx.race("first", ctx.scope("branch", branch), ctx.wait_for_signal("close", CLOSE))
+        return await next_signal(ctx, B)
+
+    await app.run_until("main.first@1.branch@1.ready@1", code, A, B, CLOSE)
+    await send(app, b=7, a=0)
+    async with app.serve(code, A, B, CLOSE):
+        await event(app.execution, "StepAdded", "main.first@1.branch@1.day@1")
+        await send(app, close=0)
+        assert await app.execution.result() == 7

@@ -220,3 +220,28 @@ test("a wait says that its block collects outside", LIMIT, async (t) => {
   const excerptOf = async (block) => (await eventOf(execution, "StepAdded", `main.${block}@1.next@1`)).spec.excerpt;
   assert.deepEqual([await excerptOf("batch"), await excerptOf("plain")], ["collected", undefined]);
 });
+
+for (const form of ["wait", "helper"]) {
+  for (const stop of ["race", "cancel"]) {
+    test(`a loser in a stopped block keeps no signal: ${form}, ${stop}`, LIMIT, async (t) => {
+      const code = async (ctx) => {
+        let wake;
+        const isReady = new Promise((resolve) => (wake = resolve));
+        const branch = async () => {
+          await Promise.race([losers[form](ctx), ctx.now()]);
+          await ctx.waitForSignal("ready", go);
+          await ctx.publish("state", "ready");
+          wake();
+          await ctx.sleep("day", "1d");
+        };
+        const block =
+          stop === "race" ? ctx.race("first", { branch, other: () => isReady }) : ctx.scope("first", branch);
+        if (stop === "cancel") await isReady.then(block.cancel);
+        await block.catch(() => {});
+        return later(ctx, add);
+      };
+      const ready = stop === "race" ? "main.first@1.branch@1.ready@1" : "main.first@1.ready@1";
+      assert.equal((await resume(t, code, ready, [ADD, GO])).result, 5);
+    });
+  }
+}

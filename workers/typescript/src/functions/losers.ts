@@ -22,11 +22,16 @@ export function isAbandoned(step: Step): boolean {
 
 const isInLoser = (step: Step): boolean => step.chain().some(isAbandoned);
 
+/** The node can stop the branch of a race at any moment, and would then leave an unused signal in it. */
+const isInRace = (step: Step): boolean => step.chain().some(({ spec }) => spec.kind === "race");
+
 export class Losers {
   /** A promise or a block has lost a race. */
   exist = false;
   /** The waits whose signal a losing helper has received, each with the turn of that. */
   #taken: { wait: Step; turn: number }[] = [];
+  /** The waits in a branch of `ctx.race` that have lost a native race, and then taken a signal. */
+  readonly #unread: Step[] = [];
   #replaced: Step[] = [];
   /** The waits whose helper had finished when their signal went back. */
   #finished: Step[] = [];
@@ -41,6 +46,7 @@ export class Losers {
   /** Takes a result that is due. True if it only says that the wait was replaced. */
   intercepts(step: Step, { error, isRevocable }: StepRecord): boolean {
     if (step.spec.kind !== "await" || step.isCancelled) return false;
+    if (isRevocable && step.isLoser && isInRace(step)) this.#unread.push(step);
     if (isRevocable && helperOf(step)?.isAbandoned && !mayStore(step)) {
       this.#taken.push({ wait: step, turn: this.replay.turn });
     }
@@ -65,19 +71,19 @@ export class Losers {
 
   /** Call it when the replay is complete and the code is blocked. */
   review(): void {
+    const { open, outbox, signals } = this.replay;
+    for (const wait of this.#unread.splice(0)) signals.revoke(wait, outbox.first);
     if (!this.exist) return;
-    const { open, signals } = this.replay;
     const waits = open.filter(({ spec, isStopping }) => spec.kind === "await" && !isStopping);
     const rivals = waits.filter((wait) => wait.listeners > 0 && !isInLoser(wait));
     const rivalOf = ({ spec, turn }: Step): Step | undefined =>
       rivals.find((it) => it.spec.target === spec.target && it.spec.digest === spec.digest && it.turn > turn);
     this.#taken = this.#taken.filter(({ wait }) => isUnused(wait));
     for (const { wait } of this.#taken) {
-      const rival = rivalOf(wait);
-      if (!rival) continue;
+      if (!rivalOf(wait) && !isInRace(wait)) continue;
       this.#finished.push(wait);
       open.add(wait);
-      signals.takeBack(wait, rival);
+      signals.takeBack(wait, outbox.first);
     }
     for (const wait of waits) {
       const rival = !wait.keepsSignal && isInLoser(wait) && rivalOf(wait);

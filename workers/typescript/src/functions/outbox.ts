@@ -33,6 +33,11 @@ export class Outbox {
       .map((it) => it.step);
   }
 
+  /** The step of the oldest entry. */
+  get first(): Step | undefined {
+    return this.#withheld[0]?.step;
+  }
+
   /** With `before`, the entry precedes those of that step. */
   push(step: Step, entry: Entry, before?: Step): void {
     if (step.isPast) return;

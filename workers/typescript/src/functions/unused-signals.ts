@@ -56,11 +56,12 @@ export class UnusedSignals {
     }
   }
 
-  /** Call it before the entry that ends the block. */
+  /** Call it before the entry that ends or cancels the block. */
   onEnd(block: Step): void {
     for (const step of [...(block.block?.ignored ?? [])]) if (step.isDelivered) this.revoke(step);
     for (const step of [...(block.block?.open ?? [])]) if (step.isWithheld) this.revoke(step);
     this.replay.losers.onEnd(block);
+    for (const step of [...(block.block?.open ?? [])]) if (step.block) this.onEnd(step);
   }
 
   /** Cancels the losers whose rivals the code now waits for. Call it when the code is blocked. */

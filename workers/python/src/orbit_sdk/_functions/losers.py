@@ -6,6 +6,8 @@ step, if the code awaits it again. The recorded STEP_CANCELLED puts a replay int
 
 import asyncio
 from dataclasses import dataclass
+from functools import partial
+from operator import is_
 from typing import TYPE_CHECKING, Any
 
 from .._errors import Failure
@@ -86,11 +88,12 @@ class Losers:
         rivals = [it for it in waits if it not in losing]
         self._taken = [it for it in self._taken if it.is_unused]
         for taken in list(self._taken):
-            if rival := _rival_of(taken.wait, rivals):
-                self._take_back(taken, rival)
+            # The node can stop the branch of a race at any moment, and would then leave the signal in it.
+            if _rival_of(taken.wait, rivals) or any(it.kind == "race" for it in taken.wait.scope.chain()):
+                self._take_back(taken)
         for wait in losing:
             if (rival := _rival_of(wait, rivals)) and (not wait.recorded or "returns_signal" in wait.recorded):
-                wait.cancel_entry = replay.emit_cancel(wait, before=rival)
+                wait.cancel_entry = replay.emit_cancel(wait, partial(is_, rival))
 
     def give_back_in(self, scope: Scope) -> None:
         """Precedes the entry that ends the scope. `UnreadResults` does the same for a task that is only a step."""
@@ -101,13 +104,13 @@ class Losers:
     def _is_abandoned(self, wait: Request) -> bool:
         return self._finished[wait].is_abandoned if wait in self._finished else loser_around(wait) is not None
 
-    def _take_back(self, taken: _Taken, rival: Request) -> None:
+    def _take_back(self, taken: _Taken) -> None:
         replay = self._replay
         wait = taken.wait
         self._taken.remove(taken)
         self._finished[wait] = taken.loser
         replay.unread.discard(wait)
-        wait.cancel_entry = replay.emit_cancel(wait, before=rival)
+        wait.cancel_entry = replay.emit_cancel(wait, lambda _: True)
         wait.future = taken.loser.reopen()
         wait.future.add_done_callback(lambda future: self._stop_if_cancelled(wait, future))
         wait.is_forgotten = False

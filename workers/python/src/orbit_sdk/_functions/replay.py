@@ -405,13 +405,18 @@ class Replay:
             self.gate.note_cancel(request)
             self.emit_cancel(request)
 
-    def emit_cancel(self, request: Request, before: Request | None = None) -> pb.FunctionEntry | None:
-        """Cancels a step whose result the code has not read. Returns the entry, unless it would have no effect."""
+    def emit_cancel(
+        self, request: Request, precedes: Callable[[Request | None], bool] | None = None
+    ) -> pb.FunctionEntry | None:
+        """Cancels a step whose result the code has not read. Returns the entry, unless it would have no effect.
+
+        It goes before the first unsent entry for whose request `precedes` is true.
+        """
         if self.is_void(request.scope):
             return None
         seen = 0 if 0 < request.revocable_seq <= self.results.seen else self.results.seen
         entry = pb.FunctionEntry(action="cancel", step=request.key, seen=seen)
-        following = (index for index, it in enumerate(self._held) if it.request is before) if before else iter(())
+        following = (index for index, it in enumerate(self._held) if precedes(it.request)) if precedes else iter(())
         self._held.insert(next(following, len(self._held)), Pending(entry, request.late_root))
         return entry
 
