@@ -232,10 +232,15 @@ class Activation:
         """During a roll-out, the code that has diverged may be the old one. Other workers get their turn first."""
         if failure.code == "FUNCTION_DIVERGED" and self._builds and not self._is_newest_build:
             if self._builds - {None, self._runner.build_id} and self._runner.may_pass_on(self.job.task):
-                self._leave_with("restart")
+                self._is_leaving = True
+                self._runner.pass_later(self, self._pass_on)
                 return
             failure.retryable = self._builds != {self._runner.build_id}
         self.end(failure)
+
+    def _pass_on(self) -> None:
+        if not self.has_ended:
+            self._leave_with("restart")
 
     def _run_body(self, job: Job) -> None:
         assert self.replay

@@ -27,6 +27,8 @@ SWEEP_SECONDS = 1
 BLOCKED_TICKS = 400
 # How often a worker gives back one attempt that has diverged. Idle workers take turns, so a few times are enough.
 PASSES = 3
+# The pause before each, in which a busy worker can offer a slot.
+PASS_DELAY_SECONDS = 0.2
 MAX_PASSED_ATTEMPTS = 10_000
 
 
@@ -117,6 +119,11 @@ class Runner:
         attempt = task.idempotency_key, task.step_id, task.attempt
         self._passes[attempt] += 1
         return self._passes[attempt] <= PASSES
+
+    def pass_later(self, activation: Activation, call: Callable[[], None]) -> None:
+        timer = threading.Timer(PASS_DELAY_SECONDS, self._post, (activation, call))
+        timer.daemon = True
+        timer.start()
 
     def run_body(self, activation: Activation, job: Job) -> None:
         def finish() -> None:
