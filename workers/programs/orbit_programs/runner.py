@@ -3,6 +3,7 @@
 import tempfile
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 from pathlib import Path
 
@@ -14,6 +15,7 @@ from .properties import Kind, Violation, violations
 from .shrinker import shrink
 
 BATCH_SIZES = {Host.SIMULATED: 250, Host.NODE: 100}
+CONCURRENT_BATCHES = 2
 HOSTS = {Host.SIMULATED: simulated_host.run, Host.NODE: node_host.run}
 
 
@@ -29,12 +31,16 @@ class Runner:
     def failures(self, seeds: range) -> Iterator[str]:
         """Yields a report for each failing seed."""
         size = BATCH_SIZES[self.host]
-        for start in range(0, len(seeds), size):
-            cases = [generate(seed, self.host) for seed in seeds[start : start + size]]
-            for case, seen in zip(cases, self._observe(cases), strict=True):
-                self.counts.update({"programs": 1, "edits": int(bool(case.edit)), seen.status: 1})
-                if found := violations(case, seen):
-                    yield self._report(case, found)
+        with ThreadPoolExecutor(CONCURRENT_BATCHES) as pool:
+            for batch in pool.map(self._run, (seeds[start : start + size] for start in range(0, len(seeds), size))):
+                for case, seen in batch:
+                    self.counts.update({"programs": 1, "edits": int(bool(case.edit)), seen.status: 1})
+                    if found := violations(case, seen):
+                        yield self._report(case, found)
+
+    def _run(self, seeds: range) -> list[tuple[Case, Observation]]:
+        cases = [generate(seed, self.host) for seed in seeds]
+        return list(zip(cases, self._observe(cases), strict=True))
 
     def _observe(self, cases: Sequence[Case]) -> list[Observation]:
         with tempfile.TemporaryDirectory(prefix="orbit-programs-") as folder:
