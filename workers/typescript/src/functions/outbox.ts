@@ -57,6 +57,14 @@ export class Outbox {
     if (item) item.entry.spec = JSON.stringify(step.spec);
   }
 
+  /** Has the next replay read the full journal, even if no further step is recorded before it. */
+  dropBuildIds(): void {
+    for (const step of this.added().filter(({ spec }) => spec.build_id)) {
+      step.spec.build_id = undefined;
+      this.amend(step);
+    }
+  }
+
   release(): void {
     const items = this.#withheld.splice(0);
     // A wait that the code has already left would only consume a signal.

@@ -119,7 +119,9 @@ export class Replay {
     const harmless = blocksWithoutWaits(retiredWaits.size > 0 ? inner : []);
     for (const key of retiredWaits.keys()) if (harmless.has(namePath(key))) retiredWaits.delete(key);
     this.#trials = new Trials(required, (all) => createTrial(all, { reentry: this.#reentry }));
-    if (inner.length === 0 || options.reentry) return;
+    // A test passes no steps of finished blocks.
+    const isComplete = !isSampled && !options.sendsInlineInputs;
+    if (options.reentry || (inner.length === 0 && !(isComplete && mayHideOuterWrites(records)))) return;
     const reentry = new Reentry(records, inner, { isSampled });
     this.#pendingTrial = new BlockTrial(reentry, (blockTrial) => createTrial(records, { reentry, blockTrial }));
   }
@@ -300,6 +302,7 @@ export class Replay {
     this.open.enter(step);
     step.writesOuterVariable = !!step.parent && writesOuterVariable(source);
     this.#hasOuterWrites ||= step.writesOuterVariable;
+    if (step.writesOuterVariable && step.isNew) this.outbox.dropBuildIds();
     const onUncaught = (error: unknown): void => {
       if (declaredFailure(error)) return this.looseEnds.onRejection(step, error as object);
       if (!step.isPast) this.warn(`the code left an error uncaught: ${describe(error)}`);
@@ -477,6 +480,12 @@ export class Replay {
     this.failure ??= failure;
     this.onFailure();
   }
+}
+
+/** A block without steps can change an outer variable too. It then has no build. */
+function mayHideOuterWrites(records: readonly StepRecord[]): boolean {
+  const hasBlock = records.some((record) => record.seq && BLOCKS.includes(specOf(record).kind));
+  return hasBlock && records.some((record) => !specOf(record).build_id);
 }
 
 /** A published value has no effect, and a property that is null says no more than an absent one. */

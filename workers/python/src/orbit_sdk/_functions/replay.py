@@ -450,6 +450,10 @@ class Replay:
         for it in self._held if self.unverified.effects else ():
             if it.request and not it.request.is_forgotten and (doubt := self.unverified.describe_conflict(it.request)):
                 self.fail(doubt, "FUNCTION_DIVERGED")
+        # The next replay needs the full journal, even if no further step is recorded before it.
+        for it in self._held if self.has_outer_writes else ():
+            if it.request and it.request.spec.pop("build_id", None):
+                it.entry.spec = _json.encode(it.request.spec)
         self.gate.send(self._held)
         self._held = []
 
