@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum, auto
+from itertools import pairwise
 from typing import Any
 
 Event = Mapping[str, Any]
@@ -45,6 +46,8 @@ class Observation:
     """The id of the waiting statement, and the payload. A signal that went back to the buffer does not count."""
     forgotten_flags: list[int] = field(default_factory=list)
     """The signals that have only set a variable, after the last step of a run that has continued as new."""
+    open_items: list[int] = field(default_factory=list)
+    """The signals that a block has taken before a further step, and that the node lists because it was stopped."""
     was_listed: bool = False
     """A step was suspended while the code went on, which lists the execution as a problem."""
     replay_difference: str = ""
@@ -82,9 +85,28 @@ def _forgotten_flags(events: Sequence[Event]) -> Iterator[int]:
             flags.clear()
 
 
+def _open_items(events: Sequence[Event]) -> Iterator[int]:
+    # For each wait, its payload and the steps that were added after it.
+    taken: dict[str, tuple[Any, list[str]]] = {}
+    for previous, event in pairwise(events):
+        step = event.get("step", "")
+        if event["type"] == "WorkflowCreated":
+            taken.clear()
+        elif event["type"] == "StepSucceeded" and previous["type"] == "SignalConsumed":
+            taken[step] = event["output"], []
+        elif event["type"] == "SignalReturned":
+            taken.pop(step, None)
+        elif event["type"] == "StepAdded":
+            for _, later in taken.values():
+                later.append(step)
+        elif event["type"] in ("StepCancelled", "StepFailed"):
+            inside = (it for wait, it in taken.items() if wait.startswith(f"{step}."))
+            yield from (payload for payload, later in inside if any(it.startswith(f"{step}.") for it in later))
+
+
 def read_history(events: Sequence[Event]) -> Observation:
     """Reads the events of all runs. The host adds the effects, which a history does not prove."""
-    seen = Observation(forgotten_flags=list(_forgotten_flags(events)))
+    seen = Observation(forgotten_flags=list(_forgotten_flags(events)), open_items=list(_open_items(events)))
     run = 0
     consumer = None
     consumed: dict[tuple[int, str], tuple[int, Any]] = {}

@@ -10,7 +10,7 @@ from . import edits
 from .generator import Case
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
-from .program import Form
+from .program import LISTENERS, Form
 
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
@@ -164,6 +164,9 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     flags = {it.id for it in case.program.statements() if it.form is Form.FLAG}
     received = {payload for _, payload in _received(expected, seen)}
     received |= {payload for id, payload in seen.consumed_signals if id in flags}
+    # A block can lose a race before its listener has seen the signal, while its other code has already acted.
+    listeners = {it.id for it in case.program.statements() if it.form in LISTENERS}
+    received |= {payload for id, payload in seen.consumed_signals if id in listeners and payload in seen.open_items}
     # The code gets an error in place of a malformed signal.
     valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
     malformed = len(seen.consumed_signals) - len(valid)
