@@ -103,6 +103,18 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <groupId>org.postgresql</groupId>
+      <artifactId>postgresql</artifactId>
+      <version>42.7.15</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>com.zaxxer</groupId>
+      <artifactId>HikariCP</artifactId>
+      <version>7.1.0</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
       <groupId>org.junit.jupiter</groupId>
       <artifactId>junit-jupiter</artifactId>
       <version>6.1.3</version>
@@ -221,6 +233,15 @@
           <!-- The conformance worker runs without the optional dependencies. -->
           <excludeGroupIds>io.opentelemetry,org.slf4j,jakarta.validation</excludeGroupIds>
         </configuration>
+        <executions>
+          <!-- The libraries of PostgresWorker. -->
+          <execution>
+            <id>postgres</id>
+            <configuration combine.self="override">
+              <includeArtifactIds>postgresql,HikariCP,slf4j-api,slf4j-jdk14</includeArtifactIds>
+            </configuration>
+          </execution>
+        </executions>
       </plugin>
       <plugin>
         <artifactId>maven-checkstyle-plugin</artifactId>

@@ -70,6 +70,9 @@ export interface ExecuteOptions {
   blobs?: Blobs;
 }
 
+/** @internal The input of each attempt as the node sent it, and the worker's option `blobs`. */
+export const sources = new WeakMap<Context, { payload: Uint8Array; blobs?: Blobs }>();
+
 /** Runs one attempt. Every error becomes a failure report. */
 export async function execute(
   task: TaskDefinition,
@@ -83,6 +86,7 @@ export async function execute(
       task.handler(task.input ? await checkInput(() => validate(task.input, input, "input")) : input, ctx),
   );
   const { blobs } = options;
+  sources.set(ctx, { payload, blobs });
   let input: unknown, output: unknown;
   try {
     input = await checkInput(() => (blobs ? blobs.load(decode(payload), "input", ctx.signal) : decode(payload)));

@@ -55,6 +55,14 @@ class Deferral:
     requested: bool = False
 
 
+@dataclass
+class Source:
+    """The input as the node sent it, and the worker's option `blobs`. The handler fills it in."""
+
+    payload: bytes = b""
+    blobs: Any = None
+
+
 @dataclass(frozen=True, kw_only=True, eq=False)
 class Context:
     """Metadata and controls of one attempt. Its methods are thread-safe."""
@@ -80,6 +88,7 @@ class Context:
     _shutting_down: Callable[[], bool] = field(repr=False)
     _heartbeat: Callable[[bytes | None], None] = field(repr=False)
     _deferral: Deferral = field(default_factory=Deferral, repr=False)
+    _source: Source = field(default_factory=Source, repr=False)
 
     def heartbeat(self, details: Any = None) -> None:
         """Reports progress without blocking. With None, the earlier details stay."""

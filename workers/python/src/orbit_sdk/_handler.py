@@ -71,6 +71,7 @@ class Handler:
     def call(self, payload: bytes, context: Context) -> Outcome | Awaitable[Any]:
         """Calls a handler that needs no loop. If it returns an awaitable all the same, pass that to `resume`."""
         CURRENT.set(context)
+        context._source.payload = payload
         try:
             result = self._invoke(_parse(payload), context)
             return result if _is_pending(result) else _output(result, context)
@@ -81,6 +82,9 @@ class Handler:
         return await self._outcome(lambda: _resolve(pending, context), context)
 
     async def call_async(self, payload: bytes, context: Context, submit: Submit) -> Outcome:
+        context._source.payload = payload
+        context._source.blobs = self._options.blobs
+
         async def invoke(input: Any) -> Any:
             if self.is_async:
                 return await _resolve(self._invoke(input, context), context)

@@ -163,6 +163,15 @@ public final class Context {
         return null;
     }
 
+    /** The input as the node sent it. */
+    ByteString payload() {
+        return task.getInput();
+    }
+
+    Codec codec() {
+        return codec;
+    }
+
     boolean deferred() {
         return deferred;
     }

@@ -1,0 +1,13 @@
+package orbit
+
+import (
+	"context"
+
+	"orbit-sdk/orbit/internal/bridge"
+)
+
+func init() {
+	bridge.Encode = encodeLossless
+	bridge.Decode = decode
+	bridge.IsDeferred = func(ctx context.Context) bool { return TaskFrom(ctx).deferral.requested.Load() }
+}
