@@ -2,6 +2,7 @@
 # The Rust and runtime images must be based on Debian. The runtime's release must be at least as new as the builder's.
 ARG NODE_IMAGE=docker.io/library/node:22-bookworm-slim
 ARG RUST_IMAGE=docker.io/library/rust:1.95.0-slim-bookworm
+ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
 ARG RUNTIME_IMAGE=docker.io/library/debian:bookworm-slim
 
 FROM ${NODE_IMAGE} AS ui
@@ -32,6 +33,11 @@ RUN find . -path ./target -prune -o -name '*.rs' -exec touch {} + \
     && cargo build --locked --profile production --package orbit-node --bin orbit \
     && strip -o /orbit target/production/orbit
 
+FROM ${GO_IMAGE} AS relay
+COPY workers/go /src/workers/go
+COPY relay /src/relay
+RUN CGO_ENABLED=0 go -C /src/relay build -trimpath -ldflags=-s -o /orbit-relay
+
 FROM ${RUNTIME_IMAGE}
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends ca-certificates libstdc++6 \
@@ -42,6 +48,8 @@ RUN apt-get update \
 COPY LICENSE /usr/share/doc/orbit/copyright
 # `--build-context build=DIR` takes DIR/orbit instead of compiling.
 COPY --from=build /orbit /usr/bin/orbit
+# Likewise, `--build-context relay=DIR` takes DIR/orbit-relay.
+COPY --from=relay /orbit-relay /usr/bin/orbit-relay
 ARG VERSION=0.9.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Orbit" \

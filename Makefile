@@ -65,7 +65,7 @@ nightly: ## run the long suite PART=name with the seeds of the nightly run RUN=n
 package: ## build a .deb, a tar archive and a symbol file; DIST=directory, PGO=1
 	@scripts/package
 
-dist: ## build the packages, the Helm chart and the five SDKs, with checksums; DIST=directory, ONLY="chart go …"
+dist: ## build the packages, the Helm chart, the five SDKs and the relay, with checksums; DIST=directory, ONLY="chart go …"
 	@scripts/dist $(ONLY)
 
 version: ## check that the node, the chart, the SDKs and the docs have one version; TO=1.2.3 sets it

@@ -160,6 +160,24 @@ dashboards:
   enabled: false
   labels: {grafana_dashboard: "1"}
 
+relay:
+  # A Deployment of `orbit-relay postgres`, which delivers the starts and signals of a database's transactions.
+  postgres:
+    enabled: false
+    # Secret with the key url, such as postgresql://relay:PASSWORD@db/shop. The connection must not use a pooler.
+    databaseSecret: ""
+    # Secret with the key token, of a client with the actions start and signal.
+    tokenSecret: ""
+    # One delivers, and the others stand by.
+    replicas: 2
+    resources:
+      requests: {cpu: 100m, memory: 64Mi}
+    extraArgs: []
+    extraEnv: []
+    # For example, for the database's CA certificate.
+    extraVolumes: []
+    extraVolumeMounts: []
+
 # Orbit spreads the replicas of each shard over zones.
 zone:
   # podLabel   The pod's label. Kubernetes 1.35 and later copy it from the machine. Without it, a node has no zone.
