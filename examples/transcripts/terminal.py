@@ -9,7 +9,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from orbit_nodes.process import Process
-from orbit_nodes.sandbox import ENVIRONMENT, ORBIT, ROOT, TIMEOUT, Node, Sandbox
+from orbit_nodes.sandbox import ENVIRONMENT, ORBIT, ROOT, TIMEOUT, Node, Sandbox, Variables
 
 # The port of the mock server, in pages and examples. Each run replaces it with a reserved one.
 MOCK_PORT = "8099"
@@ -26,8 +26,9 @@ def can_change(command: str) -> bool:
 
 
 class Terminal:
-    def __init__(self, sandbox: Sandbox, examples: Path, node: Node) -> None:
+    def __init__(self, sandbox: Sandbox, examples: Path, node: Node, variables: Variables = None) -> None:
         self._sandbox = sandbox
+        self._extra_variables = variables or {}
         self._node = node
         self._port = str(sandbox.port + 50)
         self._jobs: list[Process] = []
@@ -88,4 +89,5 @@ class Terminal:
             "ORBIT_ADDRESS": f"http://{self._node.address()}",
             # The manual shows the wording for a terminal.
             "ORBIT_FORCE_TTY": "1",
+            **self._extra_variables,
         }
