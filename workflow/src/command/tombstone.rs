@@ -81,12 +81,16 @@ impl Run {
             !key::is_undo(&row.unit)
                 && (row.may_be_in_force || !row.children().is_empty() && row.state != EffectState::Undone)
         };
-        // A new execution makes the first attempt of everything, with the first key. Handlers get their keys from
-        // their signals. The receiver of a signal step sees no key.
+        // A new execution makes the first attempt of everything, with the first key. Event handlers get their keys
+        // from their signals. The receiver of a signal step sees no key.
         let is_repeatable = |row: &EffectRow| {
-            let is_first = key::segments(&row.unit).all(|it| Segment::parse(it).attempt.is_none_or(|it| it <= 1));
+            let is_first = key::segments(&row.unit).all(|it| match key::is_handler(it) {
+                true => !it.contains('~'),
+                false => Segment::parse(it).attempt.is_none_or(|it| it <= 1),
+            });
+            let is_for_signal = key::segments(&row.unit).next().and_then(key::signal_of_handler).is_some();
             let keeps_key = is_first && row.children().len() <= 1 && row.idempotency_key == first_key(row);
-            (key::is_handler(&row.unit) || keeps_key) && !matches!(row.receiver, Receiver::Signal(_))
+            (is_for_signal || keeps_key) && !matches!(row.receiver, Receiver::Signal(_))
         };
         // A refund with an unknown outcome, or whoever has settled an item, may have undone the work.
         let is_in_doubt =

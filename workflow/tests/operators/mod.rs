@@ -38,6 +38,7 @@ struct Results {
     reached: BTreeSet<&'static str>,
     /// The number of violations of each property, and the shortest example.
     violations: BTreeMap<&'static str, (usize, String)>,
+    failed_seeds: BTreeSet<u64>,
 }
 
 #[derive(Debug)]
@@ -91,6 +92,9 @@ impl Observer for Search {
             let example = format!("{message} (ORBIT_SEARCH_SEED={})\n{}{}", self.seed, seen.case(), self.documents);
             if setting("ORBIT_SEARCH_HISTORIES").is_some() {
                 print_histories(seen);
+            }
+            if results.failed_seeds.insert(self.seed) {
+                println!("ORBIT_SEARCH_SEED={}: {property}: {message}", self.seed);
             }
             let (count, shortest) = results.violations.entry(property).or_insert((0, example.clone()));
             *count += 1;
@@ -185,7 +189,7 @@ fn search(seed: u64, results: &Arc<Mutex<Results>>) {
 #[test]
 fn earlier_findings_stay_fixed() {
     let results = Arc::new(Mutex::new(Results::default()));
-    for seed in [101_935, 102_901, 110_134] {
+    for seed in [101_935, 102_901, 110_134, 201_707, 205_591] {
         search(seed, &results);
     }
     assert_eq!(results.lock().unwrap().violations, BTreeMap::new());

@@ -244,7 +244,14 @@ impl<'o> Judge<'o> {
             is_corrected && call.position > action.position && same.all(|it| it.position > action.position)
         };
         let follows_input = |it: &Payment<'_>| !["signal-", "fee"].iter().any(|other| it.reference.starts_with(other));
-        let mut payments = self.bank.payments.values().filter(|it| is_new(it.call) && follows_input(it));
+        // An account may pay late for a transfer that was sent before the correction.
+        let is_owed = |it: &Payment<'_>| {
+            let transfer = it.reference.split('/').next().filter(|first| first.starts_with("transfer-"));
+            let mut earlier = self.seen.timeline[..action.position].iter();
+            transfer.is_some_and(|transfer| earlier.any(|event| event.values.contains(transfer)))
+        };
+        let mut payments =
+            self.bank.payments.values().filter(|it| is_new(it.call) && follows_input(it) && !is_owed(it));
         payments.try_for_each(|Payment { reference, .. }| {
             require(allowed.contains(*reference), || format!("{reference} is paid, which {input} does not authorise"))
         })

@@ -8,6 +8,7 @@ use serde_json::Value as Json;
 use super::base::Base;
 use super::deviation::{self, Change, Deviation};
 use super::yaml;
+use crate::case::report::TimelineEvent;
 use crate::case::simulated_run::RunIndex;
 use crate::case::trace::Detail;
 use crate::case::worker::AFTER;
@@ -44,6 +45,8 @@ pub struct Observation<'w> {
     pub runs: Vec<ObservedRun<'w>>,
     /// The redrives and reruns that were carried out.
     pub actions: Vec<ObservedAction>,
+    /// The events of all runs, in order. A position is an index of it.
+    pub timeline: &'w [TimelineEvent],
     case: &'w Json,
 }
 
@@ -141,7 +144,13 @@ impl<'w> Observation<'w> {
             input: recovered.input.clone(),
             forecasts: recovered.forecasts.iter().map(|(at, forecast)| (at.0, forecast.clone())).collect(),
         });
-        Self { calls: calls.collect(), runs: runs.collect(), actions: actions.collect(), case }
+        Self {
+            calls: calls.collect(),
+            runs: runs.collect(),
+            actions: actions.collect(),
+            timeline: &world.timeline,
+            case,
+        }
     }
 
     /// The case that reproduces this run, as YAML.
