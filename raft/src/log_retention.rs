@@ -4,6 +4,10 @@
 //! watches the applied and snapshot indexes and triggers snapshots and purges itself. It never purges beyond the
 //! durable state.
 //!
+//! A forced flush writes a small table file, which makes compactions more expensive. A snapshot therefore waits for
+//! the memtable to fill, or for the flush of another group. It waits as long as it took to collect its entries, and at
+//! most 30 s.
+//!
 //! A follower that receives a snapshot needs the entries after it. Those entries are pinned during the transfer and
 //! briefly afterwards, whatever their size. openraft itself keeps entries that it is replicating.
 //!
@@ -33,6 +37,9 @@ use crate::settings::Settings;
 /// Minimum pause between checks, so that the task does not wake for every entry.
 const CHECK_PAUSE: Duration = Duration::from_millis(50);
 
+/// The longest time that a snapshot waits for a flush.
+const FLUSH_WAIT_MAX: Duration = Duration::from_secs(30);
+
 /// Maximum size of the log entries that a group retains because the backup has not archived them yet. Above this size,
 /// the log is purged as usual, which ends the archive.
 const ARCHIVE_BYTES_MAX: u64 = 512 << 20;
@@ -57,6 +64,10 @@ pub(crate) struct LogRetention<E: Environment> {
     snapshot_asked: u64,
     /// Exclusive end of the last requested purge.
     purge_asked: u64,
+    /// The time at which the last snapshot was made durable, or the group started.
+    flushed_at: Instant<E>,
+    /// The time at which the oldest snapshot that is not durable stops waiting, and its exclusive end.
+    pending_flush: Option<(Instant<E>, u64)>,
     /// The end of the current period, and the first index that was not applied when it began.
     period: (Instant<E>, u64),
     /// True if the group was quiet in the last period.
@@ -80,6 +91,8 @@ impl<E: Environment> LogRetention<E> {
             settings,
             snapshot_asked: 0,
             purge_asked: 0,
+            flushed_at: Instant::<E>::now(),
+            pending_flush: None,
             period,
             is_quiet: false,
             has_shrunk: false,
@@ -104,12 +117,14 @@ impl<E: Environment> LogRetention<E> {
                 }
                 E::Runtime::sleep_until(Instant::<E>::now() + CHECK_PAUSE).await;
                 let may_shrink = self.has_shrunk || self.is_large();
+                let timers = [may_shrink.then_some(self.period.0), self.pending_flush.map(|(due, _)| due)];
+                let wake_at = timers.into_iter().flatten().min();
                 tokio::select! {
                     biased;
                     changed = applied.changed() => if changed.is_err() { return },
                     changed = snapshot.changed() => if changed.is_err() { return },
                     () = self.transfers.released() => {}
-                    () = E::Runtime::sleep_until(self.period.0), if may_shrink => {}
+                    () = E::Runtime::sleep_until(wake_at.unwrap_or(self.period.0)), if wake_at.is_some() => {}
                 }
             }
         });
@@ -139,16 +154,42 @@ impl<E: Environment> LogRetention<E> {
         }
     }
 
+    /// Makes a snapshot durable once its wait is over, or the entries of two snapshots have collected.
+    async fn flush_if_due(&mut self, group: &Group<E>, applied: u64, snapshot: u64) -> Result<(), MembershipError> {
+        loop {
+            let (durable, now) = (group.durable_next(), Instant::<E>::now());
+            if durable >= snapshot {
+                self.pending_flush = None;
+                return Ok(());
+            }
+            let wait = (now - self.flushed_at).min(FLUSH_WAIT_MAX);
+            let (due, end) = *self.pending_flush.get_or_insert((now + wait, snapshot));
+            let is_far_behind = applied.saturating_sub(durable) / 2 >= self.settings.snapshot_every
+                || self.log.size_bytes(durable, applied) / 2 >= self.settings.snapshot_every_bytes;
+            if now < due && !is_far_behind {
+                return Ok(());
+            }
+            group.make_durable(end).await?;
+            if group.durable_next() < end {
+                // The replica's rows have been deleted.
+                self.pending_flush = None;
+                return Ok(());
+            }
+            (self.flushed_at, self.pending_flush) = (now, None);
+        }
+    }
+
     /// Triggers a snapshot or a purge if one is due. `applied` and `snapshot` are each one past the last included
     /// index.
     async fn enforce(&mut self, group: &Group<E>, applied: u64, snapshot: u64) -> Result<(), MembershipError> {
+        self.flush_if_due(group, applied, snapshot).await?;
         let durable = snapshot.min(group.durable_next());
-        let since = durable.max(self.snapshot_asked);
+        let since = snapshot.max(self.snapshot_asked);
         let shrinks = self.is_quiet && self.is_large();
         let snapshot_bytes = if shrinks { QUIET_BYTES } else { self.settings.snapshot_every_bytes };
         if since < applied && self.log.size_bytes(since, applied) >= snapshot_bytes {
             self.snapshot_asked = applied;
-            group.take_snapshot().await?;
+            group.mark_snapshot().await?;
         }
         let first = self.first_index();
         let mut by_bytes = self.log.first_within(durable, self.settings.log_kept_bytes);

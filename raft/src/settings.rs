@@ -17,7 +17,7 @@ pub struct Settings {
     pub election_min: Duration,
     /// Maximum election timeout, and the duration of a leader's lease.
     pub election_max: Duration,
-    /// Number of entries between snapshots. A snapshot makes the state durable, so that the log can be purged.
+    /// Number of entries between snapshots. Soon after one the state is durable, so that the log can be purged.
     pub snapshot_every: u64,
     /// Approximate size of new entries that triggers a snapshot, even if `snapshot_every` has not been reached.
     pub snapshot_every_bytes: u64,

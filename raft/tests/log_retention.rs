@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use orbit_raft::{Group, GroupStatus, RaftNode, Settings};
+use orbit_raft::{Group, GroupId, GroupStatus, RaftNode, Settings};
 use tokio::sync::watch;
 
 use crate::support::real::{Point, Real, pass};
@@ -88,7 +88,7 @@ async fn log_is_not_purged_before_the_snapshot_is_durable() {
             group.propose(vec![put(&format!("k{n}"), "x")]).await.unwrap();
         }
         let status = group.status();
-        assert_eq!((status.snapshot, status.purged), (None, None), "{status:?}");
+        assert_eq!(status.purged, None, "{status:?}");
 
         gate.send_replace(true);
         let purged = group.wait_for(|status| status.purged.is_some());
@@ -120,5 +120,40 @@ fn quiet_log_shrinks_once_every_replica_has_it() {
             group.wait_for(|status| status.purged.is_some_and(|id| id.index + 10 > last)).await.unwrap();
         }
         assert!(network.links().transfers.is_empty(), "the replica has caught up from the log");
+    });
+}
+
+#[test]
+fn groups_share_their_flushes_and_purge_only_what_is_durable() {
+    linked::run(async |network| {
+        let mut disks = linked::Disks::default();
+        disks.settings = Settings { snapshot_every: 50, log_kept: 0, purge_batch: 1, ..Settings::default() };
+        let node = network.start(1, &disks).await;
+        let mut groups = Vec::new();
+        for id in 0..16 {
+            groups.push(linked::create(&node, GroupId::new(id).unwrap(), 0).await);
+        }
+        let before = disks.state.syncs();
+        for n in 0..500 {
+            for group in &groups {
+                group.propose(vec![put("row", &n.to_string())]).await.unwrap();
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        for group in &groups {
+            group.wait_for(|status| status.purged.is_some_and(|id| id.index > 450)).await.unwrap();
+        }
+        let flushes = disks.state.syncs() - before;
+        assert!(flushes <= 12, "{flushes} flushes for 160 snapshots");
+
+        drop(groups);
+        node.shutdown().await.unwrap();
+        disks.state.cut_power(0);
+        let node = network.start(1, &disks).await;
+        for id in 0..16 {
+            let group = node.open_group(GroupId::new(id).unwrap()).await.unwrap();
+            leads(&group).await;
+            assert_eq!(support::get(&group, "row").unwrap(), "499");
+        }
     });
 }

@@ -97,6 +97,10 @@ impl<R: StateDisk, M: StateDisk> StateDisk for Backend<R, M> {
         either!(self, disk => disk.make_durable().await)
     }
 
+    fn get_durable(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
+        either!(self, disk => disk.get_durable(key))
+    }
+
     async fn hold(&self) -> Result<Self::Held, Error> {
         Ok(map!(self, disk => disk.hold().await?))
     }

@@ -159,6 +159,10 @@ impl StateDisk for MemoryDisk {
         self.sync().await
     }
 
+    fn get_durable(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
+        Ok(self.lock().synced.get(key).cloned())
+    }
+
     async fn hold(&self) -> Result<MemoryHeld, Error> {
         Ok(MemoryHeld { rows: self.current() })
     }

@@ -12,6 +12,7 @@
 //!
 //! An *image* is the body of a Raft snapshot: all rows of a key range, serialized.
 
+mod available_memory;
 mod batch;
 pub(crate) mod blocking;
 mod error;
@@ -133,6 +134,12 @@ pub trait StateDisk: Disk {
 
     /// Like [`Disk::sync`], without blocking the caller's thread.
     fn make_durable(&self) -> impl Future<Output = Result<(), Error>> + Send;
+
+    /// The newest value of a key that would survive a crash, if the disk can tell.
+    #[doc(hidden)]
+    fn get_durable(&self, _key: &[u8]) -> Result<Option<Bytes>, Error> {
+        Ok(None)
+    }
 
     /// Captures a point-in-time view of all rows, without blocking writers.
     fn hold(&self) -> impl Future<Output = Result<Self::Held, Error>> + Send;

@@ -8,7 +8,9 @@ use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use rocksdb::checkpoint::Checkpoint;
-use rocksdb::{BottommostLevelCompaction, DB, ErrorKind, Options, Range, WriteBatch, WriteOptions};
+use rocksdb::{
+    BottommostLevelCompaction, DB, ErrorKind, Options, Range, ReadOptions, ReadTier, WriteBatch, WriteOptions,
+};
 use tokio::sync::watch;
 
 use super::blocking::{block_in_place, spawn_blocking};
@@ -287,6 +289,14 @@ impl StateDisk for RocksDisk {
     async fn make_durable(&self) -> Result<(), Error> {
         let disk = self.clone();
         spawn_blocking("syncing the store", move || disk.sync_blocking()).await
+    }
+
+    fn get_durable(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
+        // Once a write has skipped the write-ahead log, this tier reads only table files.
+        let mut options = ReadOptions::default();
+        options.set_read_tier(ReadTier::Persisted);
+        let value = block_in_place(|| self.inner.db.get_opt(key, &options));
+        Ok(value.map_err(|error| read_error(&error))?.map(Bytes::from))
     }
 
     async fn hold(&self) -> Result<RocksHeld, Error> {

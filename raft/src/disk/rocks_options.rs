@@ -1,9 +1,12 @@
 //! RocksDB tuning.
 
+use std::path::Path;
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rocksdb::{BlockBasedOptions, Cache, DBCompressionType, Env, Options};
 
+use super::available_memory::memory_bytes;
 use super::{Error, RocksRole, rocks_prefix};
 
 /// Options for opening or creating a [`Storage`](crate::Storage).
@@ -35,20 +38,32 @@ pub(super) const COMPACTION_BYTES_MAX: u64 = 400 << 20;
 /// The state's block cache size if `StorageOptions` sets none. Only the deprecated `set_state_cache_bytes` changes it.
 pub(crate) static DEFAULT_STATE_CACHE_BYTES: AtomicUsize = AtomicUsize::new(64 << 20);
 
-/// Sizes RocksDB's process-wide thread pools. A database runs at most one flush and one compaction at a time, so with
-/// one thread per database in each pool, neither database waits for the other.
+/// The number of compactions that the state runs at once: one per four cores.
+fn compaction_threads() -> i32 {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    (cores / 4).clamp(1, 8) as i32
+}
+
+/// Sizes RocksDB's process-wide thread pools. Each database runs one flush at a time, and the log one compaction, so
+/// neither database waits for the other.
 pub(super) fn size_thread_pools() -> Result<(), Error> {
     let mut env = Env::new().map_err(|error| Error::failed("starting background threads", error))?;
     env.set_high_priority_background_threads(DATABASES);
-    env.set_low_priority_background_threads(DATABASES);
+    env.set_low_priority_background_threads(compaction_threads() + 1);
     Ok(())
+}
+
+/// Larger buffers mean fewer compactions. Each gets 1/64 of the memory, of which a configured cache is an eighth.
+fn state_buffer_bytes(storage: StorageOptions) -> usize {
+    static AVAILABLE_BYTES: LazyLock<u64> = LazyLock::new(|| memory_bytes(Path::new("/")).unwrap_or(0));
+    let bytes = storage.state_cache_bytes.map_or_else(|| *AVAILABLE_BYTES / 64, |cache| cache as u64 / 8);
+    bytes.clamp(16 << 20, 64 << 20) as usize
 }
 
 pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Options, Error> {
     let mut options = Options::default();
     options.set_paranoid_checks(true);
     options.set_track_and_verify_wals_in_manifest(true);
-    options.set_max_background_jobs(2);
     options.set_max_compaction_bytes(COMPACTION_BYTES_MAX);
     // Without a size limit, RocksDB rotates its info log only at startup.
     options.set_max_log_file_size(4 << 20);
@@ -77,8 +92,7 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
         }
         RocksRole::State => {
             let cache_bytes = storage.state_cache_bytes.unwrap_or(DEFAULT_STATE_CACHE_BYTES.load(Ordering::Relaxed));
-            // Larger buffers mean fewer compactions. They grow with the cache, which grows with the node's memory.
-            let buffer_bytes = (cache_bytes / 8).clamp(16 << 20, 64 << 20);
+            let buffer_bytes = state_buffer_bytes(storage);
             options.set_write_buffer_size(buffer_bytes);
             options.set_max_write_buffer_number(4);
             options.set_compression_type(DBCompressionType::Lz4);
@@ -99,6 +113,8 @@ pub(super) fn options(role: RocksRole, storage: StorageOptions) -> Result<Option
         }
     }
     options.set_block_based_table_factory(&table);
-    let options = options.get_options_from_string(format!("{LARGE_ROWS};{TOTAL_ORDER};{SMALL_MANIFEST}"));
+    let threads = if role == RocksRole::State { compaction_threads() } else { 1 };
+    let jobs = format!("max_background_flushes=1;max_background_compactions={threads};max_subcompactions={threads}");
+    let options = options.get_options_from_string(format!("{LARGE_ROWS};{TOTAL_ORDER};{SMALL_MANIFEST};{jobs}"));
     options.map_err(|error| Error::failed("configuring the store", error))
 }

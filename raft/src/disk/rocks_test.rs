@@ -184,3 +184,19 @@ fn table_options_from_setters_and_from_the_option_string_both_take_effect() {
         assert!(options.contains(option), "{option} is missing from {options}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn durable_value_is_that_of_the_last_flush() {
+    let dir = tempfile::tempdir().unwrap();
+    let disk = RocksDisk::create(dir.path(), RocksRole::State).unwrap();
+    let mut durable = None;
+    for value in ["first", "second"].map(bytes::Bytes::from) {
+        let mut batch = Batch::default();
+        batch.put(b"key".to_vec(), value.clone());
+        disk.write_replayable(batch).unwrap();
+        assert_eq!(disk.get_durable(b"key").unwrap(), durable);
+        disk.db().flush().unwrap();
+        durable = Some(value);
+        assert_eq!(disk.get_durable(b"key").unwrap(), durable);
+    }
+}

@@ -3,10 +3,12 @@
 //! - `membership`: reads and changes its members;
 //! - `read_index`: read indexes that need no heartbeats;
 //! - `log_reader` and `audit`: read the retained log, and compare it with the state;
+//! - `durable`: flushes the state;
 //! - `erasure`: removes deleted data from the files;
 //! - `failure`: ends the process if the group fails.
 
 pub(crate) mod audit;
+mod durable;
 mod erasure;
 pub(crate) mod failure;
 pub(crate) mod log_reader;
@@ -112,6 +114,9 @@ pub(crate) struct Inner<E: Environment> {
     pub(crate) state: E::StateDisk,
     pub(crate) barriers: Arc<Barriers<E::StateDisk>>,
     pub(crate) durable: DurableIndex,
+    pub(crate) fatal: disk::FatalHook,
+    /// Held during a flush of the state, which all groups of the node share.
+    pub(crate) flush_lock: Arc<tokio::sync::Mutex<()>>,
     pub(crate) transfers: Arc<SnapshotTransfers>,
     pub(crate) clock: Arc<GroupClock>,
     pub(crate) proposals: Proposals,
@@ -288,6 +293,12 @@ impl<E: Environment> Group<E> {
 
     /// Makes the state durable now, so that the log up to here may be purged.
     pub async fn take_snapshot(&self) -> Result<(), MembershipError> {
+        self.make_durable(u64::MAX).await?;
+        self.mark_snapshot().await
+    }
+
+    /// Moves openraft's snapshot index to the applied one. The state becomes durable later.
+    pub(crate) async fn mark_snapshot(&self) -> Result<(), MembershipError> {
         self.0.raft.trigger().snapshot().await.map_err(|_| MembershipError::Stopped)
     }
 

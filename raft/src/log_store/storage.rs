@@ -48,9 +48,9 @@ impl<RT: Runtime, D: Disk> RaftLogReader<Types<RT>> for GroupLog<D> {
         Ok(self.vote())
     }
 
-    /// Streams the entries to apply, with placeholders. An entry can be committed before this node has synced it, so the stream waits for
-    /// the local sync. The state therefore never contains an entry that the log can still lose, and a log that ends
-    /// before the applied index is known to be truncated.
+    /// Streams the entries to apply, with placeholders. An entry can be committed before this node has synced it, so
+    /// the stream waits for the local sync. The state therefore never contains an entry that the log can still lose,
+    /// and a log that ends before the applied index is known to be truncated.
     ///
     /// The stream fails at a missing entry. If it just ended, a release build of openraft would report the whole range
     /// as applied.

@@ -104,6 +104,7 @@ pub struct RaftNode<E: Environment> {
     groups: Arc<Groups<E>>,
     locks: ReplicaLocks,
     permits: SendPermits,
+    flush_lock: Arc<tokio::sync::Mutex<()>>,
     writer_ended: watch::Receiver<()>,
     instruments: Instruments,
 }
@@ -186,6 +187,7 @@ impl<E: Environment> RaftNode<E> {
             instruments,
             locks: ReplicaLocks::default(),
             permits: SendPermits::default(),
+            flush_lock: Arc::default(),
         };
         node.finish_deletions().await?;
         Ok(node)
@@ -308,6 +310,8 @@ impl<E: Environment> RaftNode<E> {
             member,
             generation,
             deleted: AtomicBool::new(false),
+            fatal: self.fatal.clone(),
+            flush_lock: Arc::clone(&self.flush_lock),
             machine_dropped,
             log,
             state: self.state.clone(),

@@ -1,8 +1,7 @@
 //! Tracks the log index up to which a group's state is durable.
 //!
-//! At startup, openraft reapplies committed entries and then asks for the current snapshot. Those entries are written
-//! but not synced, so openraft's snapshot index can be ahead of the durable state. Only the durable index is a safe
-//! limit for purging the log.
+//! A snapshot does not flush the state, so openraft's snapshot index can be ahead of the durable state. Only the
+//! durable index is a safe limit for purging the log.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,7 +14,7 @@ pub(crate) struct DurableIndex(Arc<AtomicU64>);
 
 impl DurableIndex {
     /// Records that the state is durable up to and including `last`.
-    pub(super) fn reached(&self, last: Option<RaftLogId>) {
+    pub(crate) fn reached(&self, last: Option<RaftLogId>) {
         self.0.fetch_max(last.map_or(0, |last| last.index + 1), Ordering::AcqRel);
     }
 

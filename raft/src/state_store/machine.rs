@@ -27,7 +27,6 @@ use crate::failpoint::{self, Failpoint};
 use crate::log_store::key::{decode, encode};
 use crate::log_store::placeholder::EntryLoader;
 use crate::member::MemberId;
-use crate::phase::{self, Phase};
 use crate::telemetry::{Instruments, SPAN_TARGET};
 use crate::types::{GroupId, LogId};
 
@@ -276,8 +275,7 @@ impl<RT: Runtime, D: StateDisk> RaftStateMachine<Types<RT>> for StateMachine<D> 
     }
 
     async fn get_snapshot_builder(&mut self) -> Builder<D> {
-        let (disk, fatal, durable) = (self.disk.clone(), self.fatal.clone(), self.durable.clone());
-        Builder { group: self.group, disk, fatal, durable }
+        Builder { group: self.group, disk: self.disk.clone() }
     }
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, data: SnapshotData<D>) -> Result<(), io::Error> {
@@ -291,27 +289,17 @@ impl<RT: Runtime, D: StateDisk> RaftStateMachine<Types<RT>> for StateMachine<D> 
     }
 }
 
-/// Builds a snapshot by making the state durable and recording its index. The image is built only when a follower needs
-/// it.
+/// A snapshot only records an index. `log_retention` makes the state durable before it purges the log, and the image is
+/// built when a follower needs it.
 pub(crate) struct Builder<D> {
     group: GroupId,
     disk: D,
-    fatal: FatalHook,
-    durable: DurableIndex,
 }
 
 impl<RT: Runtime, D: StateDisk> RaftSnapshotBuilder<Types<RT>> for Builder<D> {
     type SnapshotData = SnapshotData<D>;
 
     async fn build_snapshot(&mut self) -> Result<RaftSnapshot<D>, io::Error> {
-        let _during = phase::enter(Phase::Snapshot(self.group));
-        let frozen = freeze(self.group, &self.disk).await?;
-        // Make the state durable before reporting the snapshot, because the report allows the log to be purged.
-        if let Err(error) = self.disk.make_durable().await {
-            self.fatal.raise(format_args!("the state could not be synced: {error}"));
-            return Err(error.into());
-        }
-        self.durable.reached(frozen.meta.last_log_id);
-        Ok(frozen)
+        Ok(freeze(self.group, &self.disk).await?)
     }
 }

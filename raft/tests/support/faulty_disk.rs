@@ -98,6 +98,10 @@ impl StateDisk for FaultyDisk {
     async fn make_durable(&self) -> Result<(), Error> {
         self.sync().await
     }
+    fn get_durable(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
+        self.rows.get_durable(key)
+    }
+
     async fn hold(&self) -> Result<MemoryHeld, Error> {
         self.rows.hold().await
     }

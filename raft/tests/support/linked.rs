@@ -18,11 +18,12 @@ use crate::support::{identity, leads, put, within};
 
 pub const METADATA: GroupId = GroupId::new(99).unwrap();
 
-/// The storage of a node, which outlives its restarts.
+/// The storage and settings of a node, which outlive its restarts.
 #[derive(Default)]
 pub struct Disks {
     pub log: MemoryDisk,
     pub state: MemoryDisk,
+    pub settings: Settings,
     faults: Arc<Mutex<Faults>>,
 }
 
@@ -92,7 +93,7 @@ impl Network {
         });
         let parts = Parts::<Simulated> {
             identity: identity(id),
-            settings: Settings::default(),
+            settings: disks.settings.clone(),
             log: disk(&disks.log),
             state: disk(&disks.state),
             transport: StreamTransport::new(connect),

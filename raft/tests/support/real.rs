@@ -147,6 +147,9 @@ impl StateDisk for HookedDisk {
         self.hook.reached(Point::MakeDurable).await?;
         self.rows.make_durable().await
     }
+    fn get_durable(&self, key: &[u8]) -> Result<Option<Bytes>, Error> {
+        self.rows.get_durable(key)
+    }
     async fn hold(&self) -> Result<RocksHeld, Error> {
         self.rows.hold().await
     }
