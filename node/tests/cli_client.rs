@@ -100,6 +100,20 @@ fn start_wait_prints_the_result() {
 }
 
 #[test]
+fn start_wait_needs_one_request_and_falls_back_on_an_older_node() {
+    let server = Fake::new(|_| ok(&format!(r#"{{"execution_id":"e1","run":1,"created":true,"state":{DONE}}}"#)));
+    let (current, is_current) = (starts_and_ends(DONE), |body: &str| !body.contains("wait_ms"));
+    let older = Fake::new(move |seen| match is_current(&seen.body) {
+        true => current(seen),
+        false => refusal(400, "INVALID_REQUEST", "unknown field `wait_ms`"),
+    });
+    for (server, requests) in [(server, 1), (older, 3)] {
+        assert_eq!(server.orbit(&["start", "w", "--wait"]).0, "e1 started\ne1 COMPLETED: [1.10,9007199254740993]\n");
+        assert_eq!(server.seen().len(), requests);
+    }
+}
+
+#[test]
 fn start_wait_exits_with_1_if_the_execution_fails() {
     let server = Fake::new(starts_and_ends(FAILED));
     let (out, err, code) = server.orbit(&["start", "w", "--id", "e1", "--wait", "--output", "json"]);

@@ -19,6 +19,12 @@ pub struct StartWarning {
     pub warning: Option<String>,
 }
 
+/// The state in the response to a start that has waited.
+#[derive(Debug, Deserialize)]
+pub struct StartState {
+    pub state: Option<Box<RawValue>>,
+}
+
 /// All workflows.
 #[derive(Debug, Deserialize)]
 pub struct Workflows {

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use orbit_client::responses::{StartWarning, Started, State, Workflows};
-use orbit_client::{self as client, Call, Client, Idempotency};
+use orbit_client::responses::{StartState, StartWarning, Started, State, Workflows};
+use orbit_client::{self as client, Call, Client, Idempotency, Response};
 use serde::Serialize;
 use workflow::value::Payload;
 
@@ -71,6 +71,29 @@ struct Request<'a> {
     start_at_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     start_after_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    wait_ms: Option<u64>,
+}
+
+/// The time for which the start itself waits for the end. It is short, because the id is printed only afterwards.
+const FIRST_WAIT_MS: u64 = 250;
+
+/// Sends a start. A node before 0.9.0 refuses `wait_ms`, and so does any node if the caller may not read.
+async fn send(client: &Client, mut request: Request<'_>) -> Result<Response, client::Error> {
+    loop {
+        let result = client.send(&Call::post(["v1", "executions"], Idempotency::Idempotent).json(&request)).await;
+        let is_refused = matches!(&result, Err(error @ client::Error::Refused(_)) if !error.is_transient());
+        if !is_refused || request.wait_ms.take().is_none() {
+            return result;
+        }
+    }
+}
+
+/// The final state in the response to a start, if it has one.
+fn final_state(response: &Response) -> Result<Option<Response>, Error> {
+    let Some(state) = response.read::<StartState>()?.state else { return Ok(None) };
+    let state = Response::ok(state.get().to_owned());
+    Ok(state.read::<State>()?.is_finished().then_some(state))
 }
 
 impl RemoteCommand for Start {
@@ -91,9 +114,9 @@ impl RemoteCommand for Start {
             priority: self.priority,
             start_at_ms: self.at,
             start_after_ms: self.after_ms(),
+            wait_ms: (self.wait && !self.follow).then_some(FIRST_WAIT_MS),
         };
-        let call = Call::post(["v1", "executions"], Idempotency::Idempotent).json(&request);
-        let response = match client.send(&call).await {
+        let response = match send(client, request).await {
             Ok(response) => response,
             Err(error) => {
                 let error = Error::from(explain(error, &self.name, client).await).with_execution_id(&id);
@@ -115,9 +138,10 @@ impl RemoteCommand for Start {
             output.line(self.describe(&started));
             output.flush();
         }
-        let response = match self.follow {
-            true => follow::wait_for_successor(client, &started.execution_id).await?,
-            false => follow::wait(client, &started.execution_id).await?,
+        let response = match final_state(&response)? {
+            Some(state) => state,
+            None if self.follow => follow::wait_for_successor(client, &started.execution_id).await?,
+            None => follow::wait(client, &started.execution_id).await?,
         };
         let state: State = response.read()?;
         match self.remote.output {
