@@ -991,6 +991,7 @@ type ListExecutionsResponse struct {
 	NextCursor        *string                `protobuf:"bytes,2,opt,name=next_cursor,json=nextCursor,proto3,oneof" json:"next_cursor,omitempty"`
 	AsOfMs            uint64                 `protobuf:"varint,3,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
 	UnavailableShards []uint32               `protobuf:"varint,40,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
+	Warnings          []string               `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1049,6 +1050,13 @@ func (x *ListExecutionsResponse) GetAsOfMs() uint64 {
 func (x *ListExecutionsResponse) GetUnavailableShards() []uint32 {
 	if x != nil {
 		return x.UnavailableShards
+	}
+	return nil
+}
+
+func (x *ListExecutionsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -2766,6 +2774,7 @@ type StartBatchRequest struct {
 	FromStep          *string                `protobuf:"bytes,21,opt,name=from_step,json=fromStep,proto3,oneof" json:"from_step,omitempty"`
 	Predict           bool                   `protobuf:"varint,22,opt,name=predict,proto3" json:"predict,omitempty"`
 	OnRepeat          *string                `protobuf:"bytes,40,opt,name=on_repeat,json=onRepeat,proto3,oneof" json:"on_repeat,omitempty"`
+	ForMs             *uint64                `protobuf:"varint,41,opt,name=for_ms,json=forMs,proto3,oneof" json:"for_ms,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -2961,6 +2970,13 @@ func (x *StartBatchRequest) GetOnRepeat() string {
 	return ""
 }
 
+func (x *StartBatchRequest) GetForMs() uint64 {
+	if x != nil && x.ForMs != nil {
+		return *x.ForMs
+	}
+	return 0
+}
+
 type StartBatchResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BatchId       *string                `protobuf:"bytes,1,opt,name=batch_id,json=batchId,proto3,oneof" json:"batch_id,omitempty"`
@@ -2968,6 +2984,7 @@ type StartBatchResponse struct {
 	AtLeast       bool                   `protobuf:"varint,3,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
 	ExecutionIds  []string               `protobuf:"bytes,4,rep,name=execution_ids,json=executionIds,proto3" json:"execution_ids,omitempty"`
 	Prediction    *BatchPrediction       `protobuf:"bytes,5,opt,name=prediction,proto3,oneof" json:"prediction,omitempty"`
+	Warnings      []string               `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3033,6 +3050,13 @@ func (x *StartBatchResponse) GetExecutionIds() []string {
 func (x *StartBatchResponse) GetPrediction() *BatchPrediction {
 	if x != nil {
 		return x.Prediction
+	}
+	return nil
+}
+
+func (x *StartBatchResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -5454,11 +5478,13 @@ func (*GetUsageRequest) Descriptor() ([]byte, []int) {
 }
 
 type Usage struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Workflows     []*WorkflowUsage       `protobuf:"bytes,1,rep,name=workflows,proto3" json:"workflows,omitempty"`
-	AtLeast       bool                   `protobuf:"varint,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Workflows      []*WorkflowUsage       `protobuf:"bytes,1,rep,name=workflows,proto3" json:"workflows,omitempty"`
+	AtLeast        bool                   `protobuf:"varint,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
+	NodeLogBytes   *uint64                `protobuf:"varint,3,opt,name=node_log_bytes,json=nodeLogBytes,proto3,oneof" json:"node_log_bytes,omitempty"`
+	NodeStateBytes *uint64                `protobuf:"varint,4,opt,name=node_state_bytes,json=nodeStateBytes,proto3,oneof" json:"node_state_bytes,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *Usage) Reset() {
@@ -5503,6 +5529,20 @@ func (x *Usage) GetAtLeast() bool {
 		return x.AtLeast
 	}
 	return false
+}
+
+func (x *Usage) GetNodeLogBytes() uint64 {
+	if x != nil && x.NodeLogBytes != nil {
+		return *x.NodeLogBytes
+	}
+	return 0
+}
+
+func (x *Usage) GetNodeStateBytes() uint64 {
+	if x != nil && x.NodeStateBytes != nil {
+		return *x.NodeStateBytes
+	}
+	return 0
 }
 
 type WorkflowUsage struct {
@@ -5663,6 +5703,7 @@ type CountExecutionsResponse struct {
 	AtLeast           bool                   `protobuf:"varint,2,opt,name=at_least,json=atLeast,proto3" json:"at_least,omitempty"`
 	Groups            []*ExecutionCount      `protobuf:"bytes,3,rep,name=groups,proto3" json:"groups,omitempty"`
 	UnavailableShards []uint32               `protobuf:"varint,40,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
+	Warnings          []string               `protobuf:"bytes,41,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -5721,6 +5762,13 @@ func (x *CountExecutionsResponse) GetGroups() []*ExecutionCount {
 func (x *CountExecutionsResponse) GetUnavailableShards() []uint32 {
 	if x != nil {
 		return x.UnavailableShards
+	}
+	return nil
+}
+
+func (x *CountExecutionsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -6118,6 +6166,7 @@ type WorkerSummary struct {
 	RecentResults  uint64                 `protobuf:"varint,9,opt,name=recent_results,json=recentResults,proto3" json:"recent_results,omitempty"`
 	RecentFailures uint64                 `protobuf:"varint,10,opt,name=recent_failures,json=recentFailures,proto3" json:"recent_failures,omitempty"`
 	Drained        bool                   `protobuf:"varint,11,opt,name=drained,proto3" json:"drained,omitempty"`
+	Slots          *uint64                `protobuf:"varint,12,opt,name=slots,proto3,oneof" json:"slots,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -6227,6 +6276,13 @@ func (x *WorkerSummary) GetDrained() bool {
 		return x.Drained
 	}
 	return false
+}
+
+func (x *WorkerSummary) GetSlots() uint64 {
+	if x != nil && x.Slots != nil {
+		return *x.Slots
+	}
+	return 0
 }
 
 type DrainWorkerRequest struct {
@@ -9366,6 +9422,7 @@ type ListProblemsResponse struct {
 	LimitBacklogs     []*LimitBacklog        `protobuf:"bytes,5,rep,name=limit_backlogs,json=limitBacklogs,proto3" json:"limit_backlogs,omitempty"`
 	UnavailableShards []uint32               `protobuf:"varint,40,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
 	ReadOnlyShards    []uint32               `protobuf:"varint,41,rep,packed,name=read_only_shards,json=readOnlyShards,proto3" json:"read_only_shards,omitempty"`
+	Warnings          []string               `protobuf:"bytes,42,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -9445,6 +9502,13 @@ func (x *ListProblemsResponse) GetUnavailableShards() []uint32 {
 func (x *ListProblemsResponse) GetReadOnlyShards() []uint32 {
 	if x != nil {
 		return x.ReadOnlyShards
+	}
+	return nil
+}
+
+func (x *ListProblemsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
 	}
 	return nil
 }
@@ -10116,6 +10180,7 @@ type Explanation struct {
 	SupersededBy            *string                `protobuf:"bytes,19,opt,name=superseded_by,json=supersededBy,proto3,oneof" json:"superseded_by,omitempty"`
 	UncertainEffects        []string               `protobuf:"bytes,20,rep,name=uncertain_effects,json=uncertainEffects,proto3" json:"uncertain_effects,omitempty"`
 	UncertainEffectsOmitted uint64                 `protobuf:"varint,21,opt,name=uncertain_effects_omitted,json=uncertainEffectsOmitted,proto3" json:"uncertain_effects_omitted,omitempty"`
+	RetainedUntilMs         *uint64                `protobuf:"varint,50,opt,name=retained_until_ms,json=retainedUntilMs,proto3,oneof" json:"retained_until_ms,omitempty"`
 	unknownFields           protoimpl.UnknownFields
 	sizeCache               protoimpl.SizeCache
 }
@@ -10293,6 +10358,13 @@ func (x *Explanation) GetUncertainEffects() []string {
 func (x *Explanation) GetUncertainEffectsOmitted() uint64 {
 	if x != nil {
 		return x.UncertainEffectsOmitted
+	}
+	return 0
+}
+
+func (x *Explanation) GetRetainedUntilMs() uint64 {
+	if x != nil && x.RetainedUntilMs != nil {
+		return *x.RetainedUntilMs
 	}
 	return 0
 }
@@ -11534,6 +11606,7 @@ type ActivityInterval struct {
 	FailedAttempts uint64                 `protobuf:"varint,5,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"`
 	DurationP50Ms  *uint64                `protobuf:"varint,6,opt,name=duration_p50_ms,json=durationP50Ms,proto3,oneof" json:"duration_p50_ms,omitempty"`
 	DurationP95Ms  *uint64                `protobuf:"varint,7,opt,name=duration_p95_ms,json=durationP95Ms,proto3,oneof" json:"duration_p95_ms,omitempty"`
+	Cancelled      uint64                 `protobuf:"varint,8,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -11613,6 +11686,13 @@ func (x *ActivityInterval) GetDurationP50Ms() uint64 {
 func (x *ActivityInterval) GetDurationP95Ms() uint64 {
 	if x != nil && x.DurationP95Ms != nil {
 		return *x.DurationP95Ms
+	}
+	return 0
+}
+
+func (x *ActivityInterval) GetCancelled() uint64 {
+	if x != nil {
+		return x.Cancelled
 	}
 	return 0
 }
@@ -16286,6 +16366,7 @@ type CreateWebhookRequest struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Settings      *WebhookSettings       `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
 	Secret        *string                `protobuf:"bytes,3,opt,name=secret,proto3,oneof" json:"secret,omitempty"`
+	DryRun        bool                   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16339,6 +16420,13 @@ func (x *CreateWebhookRequest) GetSecret() string {
 		return *x.Secret
 	}
 	return ""
+}
+
+func (x *CreateWebhookRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
 }
 
 type ListWebhooksRequest struct {
@@ -16478,6 +16566,7 @@ type UpdateWebhookRequest struct {
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
 	Settings      *WebhookSettings       `protobuf:"bytes,2,opt,name=settings,proto3" json:"settings,omitempty"`
 	Revision      *uint64                `protobuf:"varint,3,opt,name=revision,proto3,oneof" json:"revision,omitempty"`
+	DryRun        bool                   `protobuf:"varint,4,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -16531,6 +16620,13 @@ func (x *UpdateWebhookRequest) GetRevision() uint64 {
 		return *x.Revision
 	}
 	return 0
+}
+
+func (x *UpdateWebhookRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
 }
 
 type RotateWebhookSecretRequest struct {
@@ -17481,6 +17577,110 @@ func (x *LedgerItem) GetOwnerExecutionId() string {
 	return ""
 }
 
+type RetainExecutionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	ForMs         *uint64                `protobuf:"varint,2,opt,name=for_ms,json=forMs,proto3,oneof" json:"for_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetainExecutionRequest) Reset() {
+	*x = RetainExecutionRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[245]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetainExecutionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetainExecutionRequest) ProtoMessage() {}
+
+func (x *RetainExecutionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[245]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetainExecutionRequest.ProtoReflect.Descriptor instead.
+func (*RetainExecutionRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{245}
+}
+
+func (x *RetainExecutionRequest) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *RetainExecutionRequest) GetForMs() uint64 {
+	if x != nil && x.ForMs != nil {
+		return *x.ForMs
+	}
+	return 0
+}
+
+type RetainExecutionResponse struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	ExecutionId     string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	RetainedUntilMs *uint64                `protobuf:"varint,2,opt,name=retained_until_ms,json=retainedUntilMs,proto3,oneof" json:"retained_until_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *RetainExecutionResponse) Reset() {
+	*x = RetainExecutionResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[246]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetainExecutionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetainExecutionResponse) ProtoMessage() {}
+
+func (x *RetainExecutionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[246]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetainExecutionResponse.ProtoReflect.Descriptor instead.
+func (*RetainExecutionResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{246}
+}
+
+func (x *RetainExecutionResponse) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *RetainExecutionResponse) GetRetainedUntilMs() uint64 {
+	if x != nil && x.RetainedUntilMs != nil {
+		return *x.RetainedUntilMs
+	}
+	return 0
+}
+
 type SettleItemsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ExecutionId   string                 `protobuf:"bytes,1,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
@@ -17493,7 +17693,7 @@ type SettleItemsRequest struct {
 
 func (x *SettleItemsRequest) Reset() {
 	*x = SettleItemsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[245]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17505,7 +17705,7 @@ func (x *SettleItemsRequest) String() string {
 func (*SettleItemsRequest) ProtoMessage() {}
 
 func (x *SettleItemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[245]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17518,7 +17718,7 @@ func (x *SettleItemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleItemsRequest.ProtoReflect.Descriptor instead.
 func (*SettleItemsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{245}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *SettleItemsRequest) GetExecutionId() string {
@@ -17559,7 +17759,7 @@ type SettleItemsResponse struct {
 
 func (x *SettleItemsResponse) Reset() {
 	*x = SettleItemsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[246]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17571,7 +17771,7 @@ func (x *SettleItemsResponse) String() string {
 func (*SettleItemsResponse) ProtoMessage() {}
 
 func (x *SettleItemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[246]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17584,7 +17784,7 @@ func (x *SettleItemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleItemsResponse.ProtoReflect.Descriptor instead.
 func (*SettleItemsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{246}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *SettleItemsResponse) GetExecutionId() string {
@@ -17725,7 +17925,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\v_error_codeB\t\n" +
 	"\a_parentB\f\n" +
 	"\n" +
-	"_id_prefix\"\xd7\x01\n" +
+	"_id_prefix\"\xf3\x01\n" +
 	"\x16ListExecutionsResponse\x12>\n" +
 	"\n" +
 	"executions\x18\x01 \x03(\v2\x1e.orbit.api.v1.ExecutionSummaryR\n" +
@@ -17733,7 +17933,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\vnext_cursor\x18\x02 \x01(\tH\x00R\n" +
 	"nextCursor\x88\x01\x01\x12\x18\n" +
 	"\bas_of_ms\x18\x03 \x01(\x04R\x06asOfMs\x12-\n" +
-	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShardsB\x0e\n" +
+	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShards\x12\x1a\n" +
+	"\bwarnings\x18) \x03(\tR\bwarningsB\x0e\n" +
 	"\f_next_cursor\"\xcd\x04\n" +
 	"\x10ExecutionSummary\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x10\n" +
@@ -17933,7 +18134,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\v_error_codeB\t\n" +
 	"\a_parentB\f\n" +
 	"\n" +
-	"_id_prefix\"\xc1\a\n" +
+	"_id_prefix\"\xe8\a\n" +
 	"\x11StartBatchRequest\x125\n" +
 	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x16\n" +
 	"\x06action\x18\x02 \x01(\tR\x06action\x12\x17\n" +
@@ -17959,7 +18160,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\rwith_children\x18\x14 \x01(\bR\fwithChildren\x12 \n" +
 	"\tfrom_step\x18\x15 \x01(\tH\vR\bfromStep\x88\x01\x01\x12\x18\n" +
 	"\apredict\x18\x16 \x01(\bR\apredict\x12 \n" +
-	"\ton_repeat\x18( \x01(\tH\fR\bonRepeat\x88\x01\x01B\t\n" +
+	"\ton_repeat\x18( \x01(\tH\fR\bonRepeat\x88\x01\x01\x12\x1a\n" +
+	"\x06for_ms\x18) \x01(\x04H\rR\x05forMs\x88\x01\x01B\t\n" +
 	"\a_reasonB\b\n" +
 	"\x06_forceB\x11\n" +
 	"\x0f_redrive_actionB\t\n" +
@@ -17976,7 +18178,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\n" +
 	"_from_stepB\f\n" +
 	"\n" +
-	"_on_repeat\"\xea\x01\n" +
+	"_on_repeatB\t\n" +
+	"\a_for_ms\"\x86\x02\n" +
 	"\x12StartBatchResponse\x12\x1e\n" +
 	"\bbatch_id\x18\x01 \x01(\tH\x00R\abatchId\x88\x01\x01\x12\x14\n" +
 	"\x05total\x18\x02 \x01(\x04R\x05total\x12\x19\n" +
@@ -17984,7 +18187,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\rexecution_ids\x18\x04 \x03(\tR\fexecutionIds\x12B\n" +
 	"\n" +
 	"prediction\x18\x05 \x01(\v2\x1d.orbit.api.v1.BatchPredictionH\x01R\n" +
-	"prediction\x88\x01\x01B\v\n" +
+	"prediction\x88\x01\x01\x12\x1a\n" +
+	"\bwarnings\x18) \x03(\tR\bwarningsB\v\n" +
 	"\t_batch_idB\r\n" +
 	"\v_prediction\"\xaa\x01\n" +
 	"\x0fBatchPrediction\x12\x16\n" +
@@ -18204,10 +18408,14 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x05error\x18\x05 \x01(\tH\x01R\x05error\x88\x01\x01B\x13\n" +
 	"\x11_erased_before_msB\b\n" +
 	"\x06_error\"\x11\n" +
-	"\x0fGetUsageRequest\"]\n" +
+	"\x0fGetUsageRequest\"\xdf\x01\n" +
 	"\x05Usage\x129\n" +
 	"\tworkflows\x18\x01 \x03(\v2\x1b.orbit.api.v1.WorkflowUsageR\tworkflows\x12\x19\n" +
-	"\bat_least\x18\x02 \x01(\bR\aatLeast\"\xc3\x01\n" +
+	"\bat_least\x18\x02 \x01(\bR\aatLeast\x12)\n" +
+	"\x0enode_log_bytes\x18\x03 \x01(\x04H\x00R\fnodeLogBytes\x88\x01\x01\x12-\n" +
+	"\x10node_state_bytes\x18\x04 \x01(\x04H\x01R\x0enodeStateBytes\x88\x01\x01B\x11\n" +
+	"\x0f_node_log_bytesB\x13\n" +
+	"\x11_node_state_bytes\"\xc3\x01\n" +
 	"\rWorkflowUsage\x12\x1a\n" +
 	"\bworkflow\x18\x01 \x01(\tR\bworkflow\x12\x1e\n" +
 	"\n" +
@@ -18221,12 +18429,13 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x06filter\x18\x01 \x01(\v2\x1d.orbit.api.v1.ExecutionFilterR\x06filter\x12\x1a\n" +
 	"\bstatuses\x18\x02 \x03(\tR\bstatuses\x12\x19\n" +
 	"\bgroup_by\x18\x03 \x03(\tR\agroupBy\x12\x18\n" +
-	"\apartial\x18( \x01(\bR\apartial\"\xaf\x01\n" +
+	"\apartial\x18( \x01(\bR\apartial\"\xcb\x01\n" +
 	"\x17CountExecutionsResponse\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12\x19\n" +
 	"\bat_least\x18\x02 \x01(\bR\aatLeast\x124\n" +
 	"\x06groups\x18\x03 \x03(\v2\x1c.orbit.api.v1.ExecutionCountR\x06groups\x12-\n" +
-	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShards\"\x94\x01\n" +
+	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShards\x12\x1a\n" +
+	"\bwarnings\x18) \x03(\tR\bwarnings\"\x94\x01\n" +
 	"\x10ListUnitsRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
 	"\x03run\x18\x02 \x01(\rH\x00R\x03run\x88\x01\x01\x12\x16\n" +
@@ -18258,7 +18467,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0f_finished_at_ms\"\x14\n" +
 	"\x12ListWorkersRequest\"L\n" +
 	"\x13ListWorkersResponse\x125\n" +
-	"\aworkers\x18\x01 \x03(\v2\x1b.orbit.api.v1.WorkerSummaryR\aworkers\"\xfe\x02\n" +
+	"\aworkers\x18\x01 \x03(\v2\x1b.orbit.api.v1.WorkerSummaryR\aworkers\"\xa3\x03\n" +
 	"\rWorkerSummary\x12\x1b\n" +
 	"\tworker_id\x18\x01 \x01(\tR\bworkerId\x12\x18\n" +
 	"\aruntime\x18\x02 \x01(\tR\aruntime\x12\x15\n" +
@@ -18272,8 +18481,10 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0erecent_results\x18\t \x01(\x04R\rrecentResults\x12'\n" +
 	"\x0frecent_failures\x18\n" +
 	" \x01(\x04R\x0erecentFailures\x12\x18\n" +
-	"\adrained\x18\v \x01(\bR\adrainedB\x06\n" +
-	"\x04_sdk\"E\n" +
+	"\adrained\x18\v \x01(\bR\adrained\x12\x19\n" +
+	"\x05slots\x18\f \x01(\x04H\x01R\x05slots\x88\x01\x01B\x06\n" +
+	"\x04_sdkB\b\n" +
+	"\x06_slots\"E\n" +
 	"\x12DrainWorkerRequest\x12\x1b\n" +
 	"\tworker_id\x18\x01 \x01(\tR\bworkerId\x12\x12\n" +
 	"\x04undo\x18\x02 \x01(\bR\x04undo\"\x85\x01\n" +
@@ -18609,7 +18820,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0ffailed_since_ms\x18\x02 \x01(\x04H\x01R\rfailedSinceMs\x88\x01\x01\x12\x18\n" +
 	"\apartial\x18( \x01(\bR\apartialB\v\n" +
 	"\t_workflowB\x12\n" +
-	"\x10_failed_since_ms\"\xeb\x02\n" +
+	"\x10_failed_since_ms\"\x87\x03\n" +
 	"\x14ListProblemsResponse\x122\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1a.orbit.api.v1.ProblemGroupR\x06groups\x12+\n" +
 	"\x11unreachable_nodes\x18\x02 \x03(\x04R\x10unreachableNodes\x12\x18\n" +
@@ -18617,7 +18828,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\fother_stalls\x18\x04 \x03(\v2\x19.orbit.api.v1.StalledWorkR\votherStalls\x12A\n" +
 	"\x0elimit_backlogs\x18\x05 \x03(\v2\x1a.orbit.api.v1.LimitBacklogR\rlimitBacklogs\x12-\n" +
 	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShards\x12(\n" +
-	"\x10read_only_shards\x18) \x03(\rR\x0ereadOnlyShards\"\xaf\x01\n" +
+	"\x10read_only_shards\x18) \x03(\rR\x0ereadOnlyShards\x12\x1a\n" +
+	"\bwarnings\x18* \x03(\tR\bwarnings\"\xaf\x01\n" +
 	"\fLimitBacklog\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\tR\x05limit\x12\x1a\n" +
 	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x14\n" +
@@ -18685,7 +18897,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x17ExplainExecutionRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x15\n" +
 	"\x03run\x18\x02 \x01(\rH\x00R\x03run\x88\x01\x01B\x06\n" +
-	"\x04_run\"\x99\b\n" +
+	"\x04_run\"\xe0\b\n" +
 	"\vExplanation\x128\n" +
 	"\asummary\x18\x01 \x01(\v2\x1e.orbit.api.v1.ExecutionSummaryR\asummary\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12/\n" +
@@ -18712,14 +18924,16 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x05limit\x18\x12 \x01(\v2\x17.orbit.api.v1.LimitWaitR\x05limit\x12(\n" +
 	"\rsuperseded_by\x18\x13 \x01(\tH\x06R\fsupersededBy\x88\x01\x01\x12+\n" +
 	"\x11uncertain_effects\x18\x14 \x03(\tR\x10uncertainEffects\x12:\n" +
-	"\x19uncertain_effects_omitted\x18\x15 \x01(\x04R\x17uncertainEffectsOmittedB\x16\n" +
+	"\x19uncertain_effects_omitted\x18\x15 \x01(\x04R\x17uncertainEffectsOmitted\x12/\n" +
+	"\x11retained_until_ms\x182 \x01(\x04H\aR\x0fretainedUntilMs\x88\x01\x01B\x16\n" +
 	"\x14_parent_execution_idB\x0e\n" +
 	"\f_parent_unitB\x0e\n" +
 	"\f_schedule_idB\x0f\n" +
 	"\r_compensationB\v\n" +
 	"\t_trace_idB\x0f\n" +
 	"\r_next_versionB\x10\n" +
-	"\x0e_superseded_by\"j\n" +
+	"\x0e_superseded_byB\x14\n" +
+	"\x12_retained_until_ms\"j\n" +
 	"\tRootCause\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x17\n" +
 	"\x04unit\x18\x02 \x01(\tH\x00R\x04unit\x88\x01\x01\x12\x18\n" +
@@ -18848,7 +19062,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\vinterval_ms\x18\x01 \x01(\x04R\n" +
 	"intervalMs\x12<\n" +
 	"\tintervals\x18\x02 \x03(\v2\x1e.orbit.api.v1.ActivityIntervalR\tintervals\x12:\n" +
-	"\vdeployments\x18\x03 \x03(\v2\x18.orbit.api.v1.DeploymentR\vdeployments\"\xa8\x02\n" +
+	"\vdeployments\x18\x03 \x03(\v2\x18.orbit.api.v1.DeploymentR\vdeployments\"\xc6\x02\n" +
 	"\x10ActivityInterval\x12\x19\n" +
 	"\bstart_ms\x18\x01 \x01(\x04R\astartMs\x12\x18\n" +
 	"\astarted\x18\x02 \x01(\x04R\astarted\x12\x1c\n" +
@@ -18856,7 +19070,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x06failed\x18\x04 \x01(\x04R\x06failed\x12'\n" +
 	"\x0ffailed_attempts\x18\x05 \x01(\x04R\x0efailedAttempts\x12+\n" +
 	"\x0fduration_p50_ms\x18\x06 \x01(\x04H\x00R\rdurationP50Ms\x88\x01\x01\x12+\n" +
-	"\x0fduration_p95_ms\x18\a \x01(\x04H\x01R\rdurationP95Ms\x88\x01\x01B\x12\n" +
+	"\x0fduration_p95_ms\x18\a \x01(\x04H\x01R\rdurationP95Ms\x88\x01\x01\x12\x1c\n" +
+	"\tcancelled\x18\b \x01(\x04R\tcancelledB\x12\n" +
 	"\x10_duration_p50_msB\x12\n" +
 	"\x10_duration_p95_ms\"L\n" +
 	"\n" +
@@ -19379,11 +19594,12 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\rupdated_at_ms\x18\t \x01(\x04R\vupdatedAtMsB\x06\n" +
 	"\x04_urlB\t\n" +
 	"\a_secretB\x1b\n" +
-	"\x19_previous_secret_until_ms\"\x8d\x01\n" +
+	"\x19_previous_secret_until_ms\"\xa6\x01\n" +
 	"\x14CreateWebhookRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1d.orbit.api.v1.WebhookSettingsR\bsettings\x12\x1b\n" +
-	"\x06secret\x18\x03 \x01(\tH\x00R\x06secret\x88\x01\x01B\t\n" +
+	"\x06secret\x18\x03 \x01(\tH\x00R\x06secret\x88\x01\x01\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRunB\t\n" +
 	"\a_secret\"C\n" +
 	"\x13ListWebhooksRequest\x12\x1f\n" +
 	"\bworkflow\x18\x01 \x01(\tH\x00R\bworkflow\x88\x01\x01B\v\n" +
@@ -19391,11 +19607,12 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x14ListWebhooksResponse\x121\n" +
 	"\bwebhooks\x18\x01 \x03(\v2\x15.orbit.api.v1.WebhookR\bwebhooks\"'\n" +
 	"\x11GetWebhookRequest\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\x93\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xac\x01\n" +
 	"\x14UpdateWebhookRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x129\n" +
 	"\bsettings\x18\x02 \x01(\v2\x1d.orbit.api.v1.WebhookSettingsR\bsettings\x12\x1f\n" +
-	"\brevision\x18\x03 \x01(\x04H\x00R\brevision\x88\x01\x01B\v\n" +
+	"\brevision\x18\x03 \x01(\x04H\x00R\brevision\x88\x01\x01\x12\x17\n" +
+	"\adry_run\x18\x04 \x01(\bR\x06dryRunB\v\n" +
 	"\t_revision\"\x85\x01\n" +
 	"\x1aRotateWebhookSecretRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1b\n" +
@@ -19498,7 +19715,15 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\a_reasonB\r\n" +
 	"\v_settled_byB\x10\n" +
 	"\x0e_settled_at_msB\x15\n" +
-	"\x13_owner_execution_id\"\x8c\x01\n" +
+	"\x13_owner_execution_id\"b\n" +
+	"\x16RetainExecutionRequest\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x1a\n" +
+	"\x06for_ms\x18\x02 \x01(\x04H\x00R\x05forMs\x88\x01\x01B\t\n" +
+	"\a_for_ms\"\x83\x01\n" +
+	"\x17RetainExecutionResponse\x12!\n" +
+	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12/\n" +
+	"\x11retained_until_ms\x18\x02 \x01(\x04H\x00R\x0fretainedUntilMs\x88\x01\x01B\x14\n" +
+	"\x12_retained_until_ms\"\x8c\x01\n" +
 	"\x12SettleItemsRequest\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x19\n" +
 	"\bitem_ids\x18\x02 \x03(\tR\aitemIds\x12\x16\n" +
@@ -19507,7 +19732,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"hasItemIds\"S\n" +
 	"\x13SettleItemsResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x19\n" +
-	"\bitem_ids\x18\x02 \x03(\tR\aitemIds2\xe9?\n" +
+	"\bitem_ids\x18\x02 \x03(\tR\aitemIds2\xc9@\n" +
 	"\fOrbitService\x12d\n" +
 	"\x11RegisterWorkflows\x12&.orbit.api.v1.RegisterWorkflowsRequest\x1a'.orbit.api.v1.RegisterWorkflowsResponse\x12X\n" +
 	"\rListWorkflows\x12\".orbit.api.v1.ListWorkflowsRequest\x1a#.orbit.api.v1.ListWorkflowsResponse\x12R\n" +
@@ -19592,7 +19817,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0ePreviewCommand\x12#.orbit.api.v1.PreviewCommandRequest\x1a$.orbit.api.v1.PreviewCommandResponse\x12O\n" +
 	"\n" +
 	"GetEffects\x12\x1f.orbit.api.v1.GetEffectsRequest\x1a .orbit.api.v1.GetEffectsResponse\x12R\n" +
-	"\vSettleItems\x12 .orbit.api.v1.SettleItemsRequest\x1a!.orbit.api.v1.SettleItemsResponse\x12a\n" +
+	"\vSettleItems\x12 .orbit.api.v1.SettleItemsRequest\x1a!.orbit.api.v1.SettleItemsResponse\x12^\n" +
+	"\x0fRetainExecution\x12$.orbit.api.v1.RetainExecutionRequest\x1a%.orbit.api.v1.RetainExecutionResponse\x12a\n" +
 	"\x10WithdrawWorkflow\x12%.orbit.api.v1.WithdrawWorkflowRequest\x1a&.orbit.api.v1.WithdrawWorkflowResponse\x12d\n" +
 	"\x11ReinstateWorkflow\x12&.orbit.api.v1.ReinstateWorkflowRequest\x1a'.orbit.api.v1.ReinstateWorkflowResponse\x12U\n" +
 	"\fDiffWorkflow\x12!.orbit.api.v1.DiffWorkflowRequest\x1a\".orbit.api.v1.DiffWorkflowResponse\x12a\n" +
@@ -19632,7 +19858,7 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 250)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 252)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetPayloadRequest)(nil),             // 0: orbit.api.v1.GetPayloadRequest
 	(*GetPayloadResponse)(nil),            // 1: orbit.api.v1.GetPayloadResponse
@@ -19879,17 +20105,19 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*LedgerEffect)(nil),                  // 242: orbit.api.v1.LedgerEffect
 	(*LedgerSignal)(nil),                  // 243: orbit.api.v1.LedgerSignal
 	(*LedgerItem)(nil),                    // 244: orbit.api.v1.LedgerItem
-	(*SettleItemsRequest)(nil),            // 245: orbit.api.v1.SettleItemsRequest
-	(*SettleItemsResponse)(nil),           // 246: orbit.api.v1.SettleItemsResponse
-	nil,                                   // 247: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                   // 248: orbit.api.v1.ExecutionFilter.AttributesEntry
-	nil,                                   // 249: orbit.api.v1.LimitSettings.OverridesEntry
+	(*RetainExecutionRequest)(nil),        // 245: orbit.api.v1.RetainExecutionRequest
+	(*RetainExecutionResponse)(nil),       // 246: orbit.api.v1.RetainExecutionResponse
+	(*SettleItemsRequest)(nil),            // 247: orbit.api.v1.SettleItemsRequest
+	(*SettleItemsResponse)(nil),           // 248: orbit.api.v1.SettleItemsResponse
+	nil,                                   // 249: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                   // 250: orbit.api.v1.ExecutionFilter.AttributesEntry
+	nil,                                   // 251: orbit.api.v1.LimitSettings.OverridesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
 	18,  // 2: orbit.api.v1.StartExecutionResponse.state:type_name -> orbit.api.v1.ExecutionState
-	247, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	249, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14,  // 4: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	16,  // 5: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
 	139, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
@@ -19897,7 +20125,7 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	14,  // 8: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
 	171, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
 	24,  // 10: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	248, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	250, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
 	35,  // 12: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
 	38,  // 13: orbit.api.v1.StartBatchResponse.prediction:type_name -> orbit.api.v1.BatchPrediction
 	39,  // 14: orbit.api.v1.BatchPrediction.refusals:type_name -> orbit.api.v1.PredictedRefusal
@@ -19974,7 +20202,7 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	35,  // 85: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
 	194, // 86: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
 	195, // 87: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
-	249, // 88: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
+	251, // 88: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
 	196, // 89: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
 	199, // 90: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
 	196, // 91: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
@@ -20073,130 +20301,132 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	178, // 184: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
 	181, // 185: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
 	239, // 186: orbit.api.v1.OrbitService.GetEffects:input_type -> orbit.api.v1.GetEffectsRequest
-	245, // 187: orbit.api.v1.OrbitService.SettleItems:input_type -> orbit.api.v1.SettleItemsRequest
-	184, // 188: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
-	186, // 189: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
-	188, // 190: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
-	192, // 191: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
-	200, // 192: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
-	202, // 193: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
-	204, // 194: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
-	208, // 195: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
-	211, // 196: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
-	213, // 197: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
-	217, // 198: orbit.api.v1.OrbitService.DeleteKeyedSignals:input_type -> orbit.api.v1.DeleteKeyedSignalsRequest
-	219, // 199: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
-	220, // 200: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
-	222, // 201: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
-	227, // 202: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
-	228, // 203: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
-	230, // 204: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
-	231, // 205: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
-	232, // 206: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
-	233, // 207: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
-	235, // 208: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
-	0,   // 209: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 210: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 211: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 212: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 213: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 214: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 215: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	18,  // 216: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	20,  // 217: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	18,  // 218: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 219: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	25,  // 220: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	27,  // 221: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
-	29,  // 222: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	18,  // 223: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 224: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 225: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	34,  // 226: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	37,  // 227: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	43,  // 228: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	43,  // 229: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	46,  // 230: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	50,  // 231: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	55,  // 232: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
-	55,  // 233: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
-	60,  // 234: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	46,  // 235: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	62,  // 236: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	65,  // 237: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	67,  // 238: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	73,  // 239: orbit.api.v1.OrbitService.StartErasure:output_type -> orbit.api.v1.Erasure
-	73,  // 240: orbit.api.v1.OrbitService.GetErasure:output_type -> orbit.api.v1.Erasure
-	76,  // 241: orbit.api.v1.OrbitService.GetUsage:output_type -> orbit.api.v1.Usage
-	79,  // 242: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	81,  // 243: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	83,  // 244: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	86,  // 245: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	89,  // 246: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
-	92,  // 247: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	95,  // 248: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	97,  // 249: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	99,  // 250: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	101, // 251: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	103, // 252: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	105, // 253: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	103, // 254: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	108, // 255: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	110, // 256: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	113, // 257: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	113, // 258: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	115, // 259: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	118, // 260: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	122, // 261: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	118, // 262: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	118, // 263: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	126, // 264: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	118, // 265: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	118, // 266: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	130, // 267: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	132, // 268: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	134, // 269: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	136, // 270: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	144, // 271: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	146, // 272: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	154, // 273: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	156, // 274: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	158, // 275: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	160, // 276: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	163, // 277: orbit.api.v1.OrbitService.GetActivity:output_type -> orbit.api.v1.GetActivityResponse
-	167, // 278: orbit.api.v1.OrbitService.ListPins:output_type -> orbit.api.v1.ListPinsResponse
-	170, // 279: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	173, // 280: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
-	176, // 281: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
-	179, // 282: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
-	182, // 283: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
-	240, // 284: orbit.api.v1.OrbitService.GetEffects:output_type -> orbit.api.v1.GetEffectsResponse
-	246, // 285: orbit.api.v1.OrbitService.SettleItems:output_type -> orbit.api.v1.SettleItemsResponse
-	185, // 286: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
-	187, // 287: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
-	189, // 288: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
-	193, // 289: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
-	201, // 290: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
-	203, // 291: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
-	205, // 292: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
-	209, // 293: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
-	212, // 294: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
-	214, // 295: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
-	218, // 296: orbit.api.v1.OrbitService.DeleteKeyedSignals:output_type -> orbit.api.v1.DeleteKeyedSignalsResponse
-	221, // 297: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	221, // 298: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	223, // 299: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
-	226, // 300: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
-	229, // 301: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
-	226, // 302: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
-	226, // 303: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
-	226, // 304: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
-	234, // 305: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
-	236, // 306: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
-	1,   // 307: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 308: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	211, // [211:309] is the sub-list for method output_type
-	113, // [113:211] is the sub-list for method input_type
+	247, // 187: orbit.api.v1.OrbitService.SettleItems:input_type -> orbit.api.v1.SettleItemsRequest
+	245, // 188: orbit.api.v1.OrbitService.RetainExecution:input_type -> orbit.api.v1.RetainExecutionRequest
+	184, // 189: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	186, // 190: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	188, // 191: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	192, // 192: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	200, // 193: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
+	202, // 194: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
+	204, // 195: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
+	208, // 196: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
+	211, // 197: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
+	213, // 198: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
+	217, // 199: orbit.api.v1.OrbitService.DeleteKeyedSignals:input_type -> orbit.api.v1.DeleteKeyedSignalsRequest
+	219, // 200: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
+	220, // 201: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
+	222, // 202: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
+	227, // 203: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
+	228, // 204: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
+	230, // 205: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
+	231, // 206: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
+	232, // 207: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
+	233, // 208: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
+	235, // 209: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
+	0,   // 210: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 211: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 212: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 213: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 214: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 215: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 216: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	18,  // 217: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	20,  // 218: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	18,  // 219: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 220: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	25,  // 221: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	27,  // 222: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
+	29,  // 223: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	18,  // 224: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 225: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 226: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	34,  // 227: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	37,  // 228: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	43,  // 229: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	43,  // 230: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	46,  // 231: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	50,  // 232: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	55,  // 233: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
+	55,  // 234: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
+	60,  // 235: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	46,  // 236: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	62,  // 237: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	65,  // 238: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	67,  // 239: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	73,  // 240: orbit.api.v1.OrbitService.StartErasure:output_type -> orbit.api.v1.Erasure
+	73,  // 241: orbit.api.v1.OrbitService.GetErasure:output_type -> orbit.api.v1.Erasure
+	76,  // 242: orbit.api.v1.OrbitService.GetUsage:output_type -> orbit.api.v1.Usage
+	79,  // 243: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	81,  // 244: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	83,  // 245: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	86,  // 246: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	89,  // 247: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
+	92,  // 248: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	95,  // 249: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	97,  // 250: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	99,  // 251: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	101, // 252: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	103, // 253: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	105, // 254: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	103, // 255: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	108, // 256: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	110, // 257: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	113, // 258: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	113, // 259: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	115, // 260: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	118, // 261: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	122, // 262: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	118, // 263: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	118, // 264: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	126, // 265: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	118, // 266: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	118, // 267: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	130, // 268: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	132, // 269: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	134, // 270: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	136, // 271: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	144, // 272: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	146, // 273: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	154, // 274: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	156, // 275: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	158, // 276: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	160, // 277: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	163, // 278: orbit.api.v1.OrbitService.GetActivity:output_type -> orbit.api.v1.GetActivityResponse
+	167, // 279: orbit.api.v1.OrbitService.ListPins:output_type -> orbit.api.v1.ListPinsResponse
+	170, // 280: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	173, // 281: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	176, // 282: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	179, // 283: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	182, // 284: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	240, // 285: orbit.api.v1.OrbitService.GetEffects:output_type -> orbit.api.v1.GetEffectsResponse
+	248, // 286: orbit.api.v1.OrbitService.SettleItems:output_type -> orbit.api.v1.SettleItemsResponse
+	246, // 287: orbit.api.v1.OrbitService.RetainExecution:output_type -> orbit.api.v1.RetainExecutionResponse
+	185, // 288: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	187, // 289: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	189, // 290: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	193, // 291: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	201, // 292: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
+	203, // 293: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
+	205, // 294: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
+	209, // 295: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
+	212, // 296: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
+	214, // 297: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
+	218, // 298: orbit.api.v1.OrbitService.DeleteKeyedSignals:output_type -> orbit.api.v1.DeleteKeyedSignalsResponse
+	221, // 299: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	221, // 300: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	223, // 301: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
+	226, // 302: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
+	229, // 303: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
+	226, // 304: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
+	226, // 305: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
+	226, // 306: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
+	234, // 307: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
+	236, // 308: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
+	1,   // 309: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 310: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	212, // [212:311] is the sub-list for method output_type
+	113, // [113:212] is the sub-list for method input_type
 	113, // [113:113] is the sub-list for extension type_name
 	113, // [113:113] is the sub-list for extension extendee
 	0,   // [0:113] is the sub-list for field type_name
@@ -20251,6 +20481,7 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[70].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[73].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[74].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[76].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[80].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[81].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[82].OneofWrappers = []any{}
@@ -20347,13 +20578,15 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[242].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[243].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[244].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[245].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[246].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   250,
+			NumMessages:   252,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

@@ -94,6 +94,7 @@ const (
 	OrbitService_PreviewCommand_FullMethodName        = "/orbit.api.v1.OrbitService/PreviewCommand"
 	OrbitService_GetEffects_FullMethodName            = "/orbit.api.v1.OrbitService/GetEffects"
 	OrbitService_SettleItems_FullMethodName           = "/orbit.api.v1.OrbitService/SettleItems"
+	OrbitService_RetainExecution_FullMethodName       = "/orbit.api.v1.OrbitService/RetainExecution"
 	OrbitService_WithdrawWorkflow_FullMethodName      = "/orbit.api.v1.OrbitService/WithdrawWorkflow"
 	OrbitService_ReinstateWorkflow_FullMethodName     = "/orbit.api.v1.OrbitService/ReinstateWorkflow"
 	OrbitService_DiffWorkflow_FullMethodName          = "/orbit.api.v1.OrbitService/DiffWorkflow"
@@ -196,6 +197,7 @@ type OrbitServiceClient interface {
 	PreviewCommand(ctx context.Context, in *PreviewCommandRequest, opts ...grpc.CallOption) (*PreviewCommandResponse, error)
 	GetEffects(ctx context.Context, in *GetEffectsRequest, opts ...grpc.CallOption) (*GetEffectsResponse, error)
 	SettleItems(ctx context.Context, in *SettleItemsRequest, opts ...grpc.CallOption) (*SettleItemsResponse, error)
+	RetainExecution(ctx context.Context, in *RetainExecutionRequest, opts ...grpc.CallOption) (*RetainExecutionResponse, error)
 	WithdrawWorkflow(ctx context.Context, in *WithdrawWorkflowRequest, opts ...grpc.CallOption) (*WithdrawWorkflowResponse, error)
 	ReinstateWorkflow(ctx context.Context, in *ReinstateWorkflowRequest, opts ...grpc.CallOption) (*ReinstateWorkflowResponse, error)
 	DiffWorkflow(ctx context.Context, in *DiffWorkflowRequest, opts ...grpc.CallOption) (*DiffWorkflowResponse, error)
@@ -977,6 +979,16 @@ func (c *orbitServiceClient) SettleItems(ctx context.Context, in *SettleItemsReq
 	return out, nil
 }
 
+func (c *orbitServiceClient) RetainExecution(ctx context.Context, in *RetainExecutionRequest, opts ...grpc.CallOption) (*RetainExecutionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(RetainExecutionResponse)
+	err := c.cc.Invoke(ctx, OrbitService_RetainExecution_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *orbitServiceClient) WithdrawWorkflow(ctx context.Context, in *WithdrawWorkflowRequest, opts ...grpc.CallOption) (*WithdrawWorkflowResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(WithdrawWorkflowResponse)
@@ -1275,6 +1287,7 @@ type OrbitServiceServer interface {
 	PreviewCommand(context.Context, *PreviewCommandRequest) (*PreviewCommandResponse, error)
 	GetEffects(context.Context, *GetEffectsRequest) (*GetEffectsResponse, error)
 	SettleItems(context.Context, *SettleItemsRequest) (*SettleItemsResponse, error)
+	RetainExecution(context.Context, *RetainExecutionRequest) (*RetainExecutionResponse, error)
 	WithdrawWorkflow(context.Context, *WithdrawWorkflowRequest) (*WithdrawWorkflowResponse, error)
 	ReinstateWorkflow(context.Context, *ReinstateWorkflowRequest) (*ReinstateWorkflowResponse, error)
 	DiffWorkflow(context.Context, *DiffWorkflowRequest) (*DiffWorkflowResponse, error)
@@ -1530,6 +1543,9 @@ func (UnimplementedOrbitServiceServer) GetEffects(context.Context, *GetEffectsRe
 }
 func (UnimplementedOrbitServiceServer) SettleItems(context.Context, *SettleItemsRequest) (*SettleItemsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method SettleItems not implemented")
+}
+func (UnimplementedOrbitServiceServer) RetainExecution(context.Context, *RetainExecutionRequest) (*RetainExecutionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method RetainExecution not implemented")
 }
 func (UnimplementedOrbitServiceServer) WithdrawWorkflow(context.Context, *WithdrawWorkflowRequest) (*WithdrawWorkflowResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method WithdrawWorkflow not implemented")
@@ -2965,6 +2981,24 @@ func _OrbitService_SettleItems_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OrbitService_RetainExecution_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(RetainExecutionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).RetainExecution(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_RetainExecution_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).RetainExecution(ctx, req.(*RetainExecutionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _OrbitService_WithdrawWorkflow_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(WithdrawWorkflowRequest)
 	if err := dec(in); err != nil {
@@ -3642,6 +3676,10 @@ var OrbitService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "SettleItems",
 			Handler:    _OrbitService_SettleItems_Handler,
+		},
+		{
+			MethodName: "RetainExecution",
+			Handler:    _OrbitService_RetainExecution_Handler,
 		},
 		{
 			MethodName: "WithdrawWorkflow",

@@ -189,16 +189,18 @@ class ListExecutionsRequest(_message.Message):
     def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., statuses: _Optional[_Iterable[str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., oldest_first: bool = ..., explain: bool = ..., partial: bool = ...) -> None: ...
 
 class ListExecutionsResponse(_message.Message):
-    __slots__ = ("executions", "next_cursor", "as_of_ms", "unavailable_shards")
+    __slots__ = ("executions", "next_cursor", "as_of_ms", "unavailable_shards", "warnings")
     EXECUTIONS_FIELD_NUMBER: _ClassVar[int]
     NEXT_CURSOR_FIELD_NUMBER: _ClassVar[int]
     AS_OF_MS_FIELD_NUMBER: _ClassVar[int]
     UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     executions: _containers.RepeatedCompositeFieldContainer[ExecutionSummary]
     next_cursor: str
     as_of_ms: int
     unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, executions: _Optional[_Iterable[_Union[ExecutionSummary, _Mapping]]] = ..., next_cursor: _Optional[str] = ..., as_of_ms: _Optional[int] = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, executions: _Optional[_Iterable[_Union[ExecutionSummary, _Mapping]]] = ..., next_cursor: _Optional[str] = ..., as_of_ms: _Optional[int] = ..., unavailable_shards: _Optional[_Iterable[int]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ExecutionSummary(_message.Message):
     __slots__ = ("execution_id", "run", "workflow", "version", "definition_hash", "status", "attention", "created_at_ms", "updated_at_ms", "finished_at_ms", "attributes", "error", "problems", "schedule_id", "parent")
@@ -519,7 +521,7 @@ class ExecutionFilter(_message.Message):
     def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., without_attention: bool = ...) -> None: ...
 
 class StartBatchRequest(_message.Message):
-    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations", "update_queued_tasks", "has_execution_ids", "has_steps", "with_children", "from_step", "predict", "on_repeat")
+    __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations", "update_queued_tasks", "has_execution_ids", "has_steps", "with_children", "from_step", "predict", "on_repeat", "for_ms")
     FILTER_FIELD_NUMBER: _ClassVar[int]
     ACTION_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
@@ -543,6 +545,7 @@ class StartBatchRequest(_message.Message):
     FROM_STEP_FIELD_NUMBER: _ClassVar[int]
     PREDICT_FIELD_NUMBER: _ClassVar[int]
     ON_REPEAT_FIELD_NUMBER: _ClassVar[int]
+    FOR_MS_FIELD_NUMBER: _ClassVar[int]
     filter: ExecutionFilter
     action: str
     dry_run: bool
@@ -566,21 +569,24 @@ class StartBatchRequest(_message.Message):
     from_step: str
     predict: bool
     on_repeat: str
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., update_queued_tasks: bool = ..., has_execution_ids: bool = ..., has_steps: bool = ..., with_children: bool = ..., from_step: _Optional[str] = ..., predict: bool = ..., on_repeat: _Optional[str] = ...) -> None: ...
+    for_ms: int
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., update_queued_tasks: bool = ..., has_execution_ids: bool = ..., has_steps: bool = ..., with_children: bool = ..., from_step: _Optional[str] = ..., predict: bool = ..., on_repeat: _Optional[str] = ..., for_ms: _Optional[int] = ...) -> None: ...
 
 class StartBatchResponse(_message.Message):
-    __slots__ = ("batch_id", "total", "at_least", "execution_ids", "prediction")
+    __slots__ = ("batch_id", "total", "at_least", "execution_ids", "prediction", "warnings")
     BATCH_ID_FIELD_NUMBER: _ClassVar[int]
     TOTAL_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     EXECUTION_IDS_FIELD_NUMBER: _ClassVar[int]
     PREDICTION_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     batch_id: str
     total: int
     at_least: bool
     execution_ids: _containers.RepeatedScalarFieldContainer[str]
     prediction: BatchPrediction
-    def __init__(self, batch_id: _Optional[str] = ..., total: _Optional[int] = ..., at_least: bool = ..., execution_ids: _Optional[_Iterable[str]] = ..., prediction: _Optional[_Union[BatchPrediction, _Mapping]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, batch_id: _Optional[str] = ..., total: _Optional[int] = ..., at_least: bool = ..., execution_ids: _Optional[_Iterable[str]] = ..., prediction: _Optional[_Union[BatchPrediction, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class BatchPrediction(_message.Message):
     __slots__ = ("tested", "refusals", "needs_consent")
@@ -995,12 +1001,16 @@ class GetUsageRequest(_message.Message):
     def __init__(self) -> None: ...
 
 class Usage(_message.Message):
-    __slots__ = ("workflows", "at_least")
+    __slots__ = ("workflows", "at_least", "node_log_bytes", "node_state_bytes")
     WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
+    NODE_LOG_BYTES_FIELD_NUMBER: _ClassVar[int]
+    NODE_STATE_BYTES_FIELD_NUMBER: _ClassVar[int]
     workflows: _containers.RepeatedCompositeFieldContainer[WorkflowUsage]
     at_least: bool
-    def __init__(self, workflows: _Optional[_Iterable[_Union[WorkflowUsage, _Mapping]]] = ..., at_least: bool = ...) -> None: ...
+    node_log_bytes: int
+    node_state_bytes: int
+    def __init__(self, workflows: _Optional[_Iterable[_Union[WorkflowUsage, _Mapping]]] = ..., at_least: bool = ..., node_log_bytes: _Optional[int] = ..., node_state_bytes: _Optional[int] = ...) -> None: ...
 
 class WorkflowUsage(_message.Message):
     __slots__ = ("workflow", "executions", "open", "queued_tasks", "stored_bytes", "estimated")
@@ -1031,16 +1041,18 @@ class CountExecutionsRequest(_message.Message):
     def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., statuses: _Optional[_Iterable[str]] = ..., group_by: _Optional[_Iterable[str]] = ..., partial: bool = ...) -> None: ...
 
 class CountExecutionsResponse(_message.Message):
-    __slots__ = ("count", "at_least", "groups", "unavailable_shards")
+    __slots__ = ("count", "at_least", "groups", "unavailable_shards", "warnings")
     COUNT_FIELD_NUMBER: _ClassVar[int]
     AT_LEAST_FIELD_NUMBER: _ClassVar[int]
     GROUPS_FIELD_NUMBER: _ClassVar[int]
     UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     count: int
     at_least: bool
     groups: _containers.RepeatedCompositeFieldContainer[ExecutionCount]
     unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, count: _Optional[int] = ..., at_least: bool = ..., groups: _Optional[_Iterable[_Union[ExecutionCount, _Mapping]]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, count: _Optional[int] = ..., at_least: bool = ..., groups: _Optional[_Iterable[_Union[ExecutionCount, _Mapping]]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListUnitsRequest(_message.Message):
     __slots__ = ("execution_id", "run", "prefix", "cursor")
@@ -1102,7 +1114,7 @@ class ListWorkersResponse(_message.Message):
     def __init__(self, workers: _Optional[_Iterable[_Union[WorkerSummary, _Mapping]]] = ...) -> None: ...
 
 class WorkerSummary(_message.Message):
-    __slots__ = ("worker_id", "runtime", "sdk", "contracts", "online", "sessions", "in_flight", "last_seen_ms", "recent_results", "recent_failures", "drained")
+    __slots__ = ("worker_id", "runtime", "sdk", "contracts", "online", "sessions", "in_flight", "last_seen_ms", "recent_results", "recent_failures", "drained", "slots")
     WORKER_ID_FIELD_NUMBER: _ClassVar[int]
     RUNTIME_FIELD_NUMBER: _ClassVar[int]
     SDK_FIELD_NUMBER: _ClassVar[int]
@@ -1114,6 +1126,7 @@ class WorkerSummary(_message.Message):
     RECENT_RESULTS_FIELD_NUMBER: _ClassVar[int]
     RECENT_FAILURES_FIELD_NUMBER: _ClassVar[int]
     DRAINED_FIELD_NUMBER: _ClassVar[int]
+    SLOTS_FIELD_NUMBER: _ClassVar[int]
     worker_id: str
     runtime: str
     sdk: str
@@ -1125,7 +1138,8 @@ class WorkerSummary(_message.Message):
     recent_results: int
     recent_failures: int
     drained: bool
-    def __init__(self, worker_id: _Optional[str] = ..., runtime: _Optional[str] = ..., sdk: _Optional[str] = ..., contracts: _Optional[_Iterable[_Union[WorkerContract, _Mapping]]] = ..., online: bool = ..., sessions: _Optional[int] = ..., in_flight: _Optional[int] = ..., last_seen_ms: _Optional[int] = ..., recent_results: _Optional[int] = ..., recent_failures: _Optional[int] = ..., drained: bool = ...) -> None: ...
+    slots: int
+    def __init__(self, worker_id: _Optional[str] = ..., runtime: _Optional[str] = ..., sdk: _Optional[str] = ..., contracts: _Optional[_Iterable[_Union[WorkerContract, _Mapping]]] = ..., online: bool = ..., sessions: _Optional[int] = ..., in_flight: _Optional[int] = ..., last_seen_ms: _Optional[int] = ..., recent_results: _Optional[int] = ..., recent_failures: _Optional[int] = ..., drained: bool = ..., slots: _Optional[int] = ...) -> None: ...
 
 class DrainWorkerRequest(_message.Message):
     __slots__ = ("worker_id", "undo")
@@ -1669,7 +1683,7 @@ class ListProblemsRequest(_message.Message):
     def __init__(self, workflow: _Optional[str] = ..., failed_since_ms: _Optional[int] = ..., partial: bool = ...) -> None: ...
 
 class ListProblemsResponse(_message.Message):
-    __slots__ = ("groups", "unreachable_nodes", "as_of_ms", "other_stalls", "limit_backlogs", "unavailable_shards", "read_only_shards")
+    __slots__ = ("groups", "unreachable_nodes", "as_of_ms", "other_stalls", "limit_backlogs", "unavailable_shards", "read_only_shards", "warnings")
     GROUPS_FIELD_NUMBER: _ClassVar[int]
     UNREACHABLE_NODES_FIELD_NUMBER: _ClassVar[int]
     AS_OF_MS_FIELD_NUMBER: _ClassVar[int]
@@ -1677,6 +1691,7 @@ class ListProblemsResponse(_message.Message):
     LIMIT_BACKLOGS_FIELD_NUMBER: _ClassVar[int]
     UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
     READ_ONLY_SHARDS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     groups: _containers.RepeatedCompositeFieldContainer[ProblemGroup]
     unreachable_nodes: _containers.RepeatedScalarFieldContainer[int]
     as_of_ms: int
@@ -1684,7 +1699,8 @@ class ListProblemsResponse(_message.Message):
     limit_backlogs: _containers.RepeatedCompositeFieldContainer[LimitBacklog]
     unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
     read_only_shards: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, groups: _Optional[_Iterable[_Union[ProblemGroup, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ..., as_of_ms: _Optional[int] = ..., other_stalls: _Optional[_Iterable[_Union[StalledWork, _Mapping]]] = ..., limit_backlogs: _Optional[_Iterable[_Union[LimitBacklog, _Mapping]]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ..., read_only_shards: _Optional[_Iterable[int]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, groups: _Optional[_Iterable[_Union[ProblemGroup, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ..., as_of_ms: _Optional[int] = ..., other_stalls: _Optional[_Iterable[_Union[StalledWork, _Mapping]]] = ..., limit_backlogs: _Optional[_Iterable[_Union[LimitBacklog, _Mapping]]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ..., read_only_shards: _Optional[_Iterable[int]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class LimitBacklog(_message.Message):
     __slots__ = ("limit", "workflow", "count", "at_least", "execution_id", "since_ms")
@@ -1803,7 +1819,7 @@ class ExplainExecutionRequest(_message.Message):
     def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ...) -> None: ...
 
 class Explanation(_message.Message):
-    __slots__ = ("summary", "message", "units", "units_omitted", "root_cause", "steps", "last_seq", "latest_run", "parent_execution_id", "parent_unit", "schedule_id", "compensation", "internal_error", "trace_id", "as_of_ms", "annotations", "next_version", "limit", "superseded_by", "uncertain_effects", "uncertain_effects_omitted")
+    __slots__ = ("summary", "message", "units", "units_omitted", "root_cause", "steps", "last_seq", "latest_run", "parent_execution_id", "parent_unit", "schedule_id", "compensation", "internal_error", "trace_id", "as_of_ms", "annotations", "next_version", "limit", "superseded_by", "uncertain_effects", "uncertain_effects_omitted", "retained_until_ms")
     SUMMARY_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     UNITS_FIELD_NUMBER: _ClassVar[int]
@@ -1825,6 +1841,7 @@ class Explanation(_message.Message):
     SUPERSEDED_BY_FIELD_NUMBER: _ClassVar[int]
     UNCERTAIN_EFFECTS_FIELD_NUMBER: _ClassVar[int]
     UNCERTAIN_EFFECTS_OMITTED_FIELD_NUMBER: _ClassVar[int]
+    RETAINED_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     summary: ExecutionSummary
     message: str
     units: _containers.RepeatedCompositeFieldContainer[UnitSummary]
@@ -1846,7 +1863,8 @@ class Explanation(_message.Message):
     superseded_by: str
     uncertain_effects: _containers.RepeatedScalarFieldContainer[str]
     uncertain_effects_omitted: int
-    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., message: _Optional[str] = ..., units: _Optional[_Iterable[_Union[UnitSummary, _Mapping]]] = ..., units_omitted: _Optional[int] = ..., root_cause: _Optional[_Union[RootCause, _Mapping]] = ..., steps: _Optional[_Iterable[_Union[StepSummary, _Mapping]]] = ..., last_seq: _Optional[int] = ..., latest_run: _Optional[int] = ..., parent_execution_id: _Optional[str] = ..., parent_unit: _Optional[str] = ..., schedule_id: _Optional[str] = ..., compensation: _Optional[str] = ..., internal_error: _Optional[_Union[Error, _Mapping]] = ..., trace_id: _Optional[str] = ..., as_of_ms: _Optional[int] = ..., annotations: _Optional[_Iterable[_Union[Annotation, _Mapping]]] = ..., next_version: _Optional[str] = ..., limit: _Optional[_Union[LimitWait, _Mapping]] = ..., superseded_by: _Optional[str] = ..., uncertain_effects: _Optional[_Iterable[str]] = ..., uncertain_effects_omitted: _Optional[int] = ...) -> None: ...
+    retained_until_ms: int
+    def __init__(self, summary: _Optional[_Union[ExecutionSummary, _Mapping]] = ..., message: _Optional[str] = ..., units: _Optional[_Iterable[_Union[UnitSummary, _Mapping]]] = ..., units_omitted: _Optional[int] = ..., root_cause: _Optional[_Union[RootCause, _Mapping]] = ..., steps: _Optional[_Iterable[_Union[StepSummary, _Mapping]]] = ..., last_seq: _Optional[int] = ..., latest_run: _Optional[int] = ..., parent_execution_id: _Optional[str] = ..., parent_unit: _Optional[str] = ..., schedule_id: _Optional[str] = ..., compensation: _Optional[str] = ..., internal_error: _Optional[_Union[Error, _Mapping]] = ..., trace_id: _Optional[str] = ..., as_of_ms: _Optional[int] = ..., annotations: _Optional[_Iterable[_Union[Annotation, _Mapping]]] = ..., next_version: _Optional[str] = ..., limit: _Optional[_Union[LimitWait, _Mapping]] = ..., superseded_by: _Optional[str] = ..., uncertain_effects: _Optional[_Iterable[str]] = ..., uncertain_effects_omitted: _Optional[int] = ..., retained_until_ms: _Optional[int] = ...) -> None: ...
 
 class RootCause(_message.Message):
     __slots__ = ("execution_id", "unit", "message")
@@ -2071,7 +2089,7 @@ class GetActivityResponse(_message.Message):
     def __init__(self, interval_ms: _Optional[int] = ..., intervals: _Optional[_Iterable[_Union[ActivityInterval, _Mapping]]] = ..., deployments: _Optional[_Iterable[_Union[Deployment, _Mapping]]] = ...) -> None: ...
 
 class ActivityInterval(_message.Message):
-    __slots__ = ("start_ms", "started", "completed", "failed", "failed_attempts", "duration_p50_ms", "duration_p95_ms")
+    __slots__ = ("start_ms", "started", "completed", "failed", "failed_attempts", "duration_p50_ms", "duration_p95_ms", "cancelled")
     START_MS_FIELD_NUMBER: _ClassVar[int]
     STARTED_FIELD_NUMBER: _ClassVar[int]
     COMPLETED_FIELD_NUMBER: _ClassVar[int]
@@ -2079,6 +2097,7 @@ class ActivityInterval(_message.Message):
     FAILED_ATTEMPTS_FIELD_NUMBER: _ClassVar[int]
     DURATION_P50_MS_FIELD_NUMBER: _ClassVar[int]
     DURATION_P95_MS_FIELD_NUMBER: _ClassVar[int]
+    CANCELLED_FIELD_NUMBER: _ClassVar[int]
     start_ms: int
     started: int
     completed: int
@@ -2086,7 +2105,8 @@ class ActivityInterval(_message.Message):
     failed_attempts: int
     duration_p50_ms: int
     duration_p95_ms: int
-    def __init__(self, start_ms: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., duration_p50_ms: _Optional[int] = ..., duration_p95_ms: _Optional[int] = ...) -> None: ...
+    cancelled: int
+    def __init__(self, start_ms: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., duration_p50_ms: _Optional[int] = ..., duration_p95_ms: _Optional[int] = ..., cancelled: _Optional[int] = ...) -> None: ...
 
 class Deployment(_message.Message):
     __slots__ = ("version", "deployed_at_ms")
@@ -2949,14 +2969,16 @@ class Webhook(_message.Message):
     def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., path: _Optional[str] = ..., url: _Optional[str] = ..., secret: _Optional[str] = ..., previous_secret_until_ms: _Optional[int] = ..., revision: _Optional[int] = ..., created_at_ms: _Optional[int] = ..., updated_at_ms: _Optional[int] = ...) -> None: ...
 
 class CreateWebhookRequest(_message.Message):
-    __slots__ = ("name", "settings", "secret")
+    __slots__ = ("name", "settings", "secret", "dry_run")
     NAME_FIELD_NUMBER: _ClassVar[int]
     SETTINGS_FIELD_NUMBER: _ClassVar[int]
     SECRET_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     name: str
     settings: WebhookSettings
     secret: str
-    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., secret: _Optional[str] = ...) -> None: ...
+    dry_run: bool
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., secret: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
 
 class ListWebhooksRequest(_message.Message):
     __slots__ = ("workflow",)
@@ -2977,14 +2999,16 @@ class GetWebhookRequest(_message.Message):
     def __init__(self, name: _Optional[str] = ...) -> None: ...
 
 class UpdateWebhookRequest(_message.Message):
-    __slots__ = ("name", "settings", "revision")
+    __slots__ = ("name", "settings", "revision", "dry_run")
     NAME_FIELD_NUMBER: _ClassVar[int]
     SETTINGS_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     name: str
     settings: WebhookSettings
     revision: int
-    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., revision: _Optional[int] = ...) -> None: ...
+    dry_run: bool
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., revision: _Optional[int] = ..., dry_run: bool = ...) -> None: ...
 
 class RotateWebhookSecretRequest(_message.Message):
     __slots__ = ("name", "secret", "grace_ms")
@@ -3157,6 +3181,22 @@ class LedgerItem(_message.Message):
     settled_at_ms: int
     owner_execution_id: str
     def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., unit: _Optional[str] = ..., message: _Optional[str] = ..., since_ms: _Optional[int] = ..., state: _Optional[str] = ..., reason: _Optional[str] = ..., settled_by: _Optional[str] = ..., settled_at_ms: _Optional[int] = ..., owner_execution_id: _Optional[str] = ...) -> None: ...
+
+class RetainExecutionRequest(_message.Message):
+    __slots__ = ("execution_id", "for_ms")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    FOR_MS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    for_ms: int
+    def __init__(self, execution_id: _Optional[str] = ..., for_ms: _Optional[int] = ...) -> None: ...
+
+class RetainExecutionResponse(_message.Message):
+    __slots__ = ("execution_id", "retained_until_ms")
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    RETAINED_UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    execution_id: str
+    retained_until_ms: int
+    def __init__(self, execution_id: _Optional[str] = ..., retained_until_ms: _Optional[int] = ...) -> None: ...
 
 class SettleItemsRequest(_message.Message):
     __slots__ = ("execution_id", "item_ids", "reason", "has_item_ids")
