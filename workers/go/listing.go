@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"iter"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -93,6 +94,7 @@ func (c *Client) ListPage(ctx context.Context, filter Filter, options PageOption
 	if err := c.call(ctx, apipb.OrbitService_ListExecutions_FullMethodName, request, &response); err != nil {
 		return Page{}, err
 	}
+	warnAboutFilter(response.Warnings)
 	page := Page{NextCursor: response.GetNextCursor()}
 	for _, e := range response.Executions {
 		matches := func(status string) bool { return strings.EqualFold(status, e.Status) }
@@ -122,7 +124,14 @@ func (c *Client) Count(ctx context.Context, filter Filter) (Count, error) {
 	request.Filter, request.Statuses = filter.message()
 	var response apipb.CountExecutionsResponse
 	err := c.call(ctx, apipb.OrbitService_CountExecutions_FullMethodName, request, &response)
+	warnAboutFilter(response.Warnings)
 	return Count{int(response.Count), response.AtLeast}, err
+}
+
+func warnAboutFilter(warnings []string) {
+	for _, warning := range warnings {
+		slog.Warn("orbit: filter: " + warning)
+	}
 }
 
 // paged yields the items of all pages. The zero cursor selects the first page, and marks the end after that.

@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import pytest
 from function_support import event
-from orbit_sdk import Signal, StepFailed
+from orbit_sdk import Signal, StepFailed, api
 from test_function_signals import A, B, next_signal, park, send
 
 CLOSE = Signal("close", int)
@@ -214,6 +214,9 @@ async def test_wait_says_that_its_block_collects_outside(app, is_outside):
     await app.run(code, B)
     added = await event(app.execution, "StepAdded", "main.batch@1.next@1")
     assert added["spec"].get("excerpt") == ("collected" if is_outside else None)
+    history = await app.client.stub.GetHistory(api.GetHistoryRequest(execution_id=app.execution.id, omit_payloads=True))
+    assert "StepAdded" in str(history)
+    assert "excerpt" not in str(history)
 
 
 @pytest.mark.parametrize("loser", LOSERS)

@@ -80,6 +80,12 @@ def test_redrive_retries_or_resolves(dev, client):
         execution.redrive([])
 
 
+def test_filter_that_cannot_match_is_logged(client, caplog):
+    client.count_executions(workflow="missing")
+    client.list_page(workflow="missing")
+    assert caplog.text.count("there is no workflow `missing`") == 2
+
+
 def test_lists_are_paged_and_filtered(client, approvals):
     def ids(**filter):
         return sorted(execution.id for execution in client.list_executions(page_size=1, **filter))

@@ -206,7 +206,8 @@ export class Client {
   async listPage(filter: Filter = {}, options: ListOptions = {}): Promise<Page> {
     const { fields, statuses } = encodeFilter(filter);
     const request = { ...fields, statuses, cursor: options.cursor, limit: options.pageSize };
-    const { executions, nextCursor } = await this.#nodes.call(api.listExecutions, request, options);
+    const { executions, nextCursor, warnings } = await this.#nodes.call(api.listExecutions, request, options);
+    warnAboutFilter(warnings);
     // Nodes up to 0.7.0 ignore `statuses`.
     const matches = executions.filter(({ status }) => statuses.length === 0 || statuses.includes(status));
     return { executions: matches.map(executionSummary), nextCursor };
@@ -215,7 +216,9 @@ export class Client {
   /** Counts the matching executions. */
   async countExecutions(filter: Filter = {}, options: CallOptions = {}): Promise<Count> {
     const { fields, statuses } = encodeFilter(filter);
-    const { count, atLeast } = await this.#nodes.call(api.countExecutions, { filter: fields, statuses }, options);
+    const request = { filter: fields, statuses };
+    const { count, atLeast, warnings } = await this.#nodes.call(api.countExecutions, request, options);
+    warnAboutFilter(warnings);
     return { count: Number(count), atLeast };
   }
 
@@ -275,4 +278,8 @@ function milliseconds(name: string, value: number | undefined): bigint | undefin
 
 function isConflict(error: unknown): boolean {
   return error instanceof OrbitError && error.code === "DEFINITION_CONFLICT";
+}
+
+function warnAboutFilter(warnings: string[]): void {
+  for (const warning of warnings) process.emitWarning(`filter: ${warning}`, "OrbitWarning");
 }

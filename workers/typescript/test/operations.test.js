@@ -92,6 +92,9 @@ test("lists and counts are paged and filtered", async () => {
   assert.deepEqual([await ids({ since: later }), await ids({ attention: true })], [[], []]);
   const count = await client.countExecutions({ workflow, status: ["running", "paused"] });
   assert.deepEqual(count, { count: 2, atLeast: false });
+  const warned = new Promise((resolve) => process.once("warning", resolve));
+  await client.countExecutions({ workflow: "missing" });
+  assert.match((await warned).message, /there is no workflow `missing`/);
   await assert.rejects(ids({ state: "running" }), /unknown filter "state"/);
   await assert.rejects(ids({ status: [] }), /status is empty/);
 });

@@ -188,6 +188,7 @@ class Client:
         fields, statuses = _listing.filter_fields(filter)
         request = pb.ListExecutionsRequest(**fields, statuses=statuses, cursor=cursor, limit=page_size)
         response = await self._rpc.call("OrbitService/ListExecutions", request, pb.ListExecutionsResponse)
+        _listing.log_warnings(response.warnings)
         # Nodes up to 0.7.0 ignore `statuses`.
         matches = [summary for summary in response.executions if not statuses or summary.status in statuses]
         return Page([_listing.execution_summary(summary) for summary in matches], response.next_cursor or None)
@@ -197,6 +198,7 @@ class Client:
         fields, statuses = _listing.filter_fields(filter)
         request = pb.CountExecutionsRequest(filter=pb.ExecutionFilter(**fields), statuses=statuses)
         response = await self._rpc.call("OrbitService/CountExecutions", request, pb.CountExecutionsResponse)
+        _listing.log_warnings(response.warnings)
         return Count(response.count, response.at_least)
 
     def schedule(self, id: str) -> Schedule:

@@ -1,5 +1,6 @@
 """Filters and results of requests that list or count."""
 
+import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -134,3 +135,9 @@ def _attribute(name: str, value: object) -> str:
 
 def to_time(milliseconds: int) -> datetime:
     return datetime.fromtimestamp(milliseconds / 1000, UTC)
+
+
+def log_warnings(warnings: Sequence[str]) -> None:
+    """Reports the conditions of a filter that the node takes for mistakes."""
+    for warning in warnings:
+        logging.getLogger("orbit_sdk").warning("filter: %s", warning)

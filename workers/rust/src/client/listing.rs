@@ -206,6 +206,7 @@ impl Client {
             let client = client.clone();
             async move {
                 let page = rpc!(client, list_executions, request.clone())?;
+                warn_about_filter(&page.warnings);
                 let next = page.next_cursor.map(|cursor| ListExecutionsRequest { cursor: Some(cursor), ..request });
                 Ok((page.executions.into_iter().map(summary).collect(), next))
             }
@@ -217,6 +218,13 @@ impl Client {
         let (filter, statuses) = filter.into_parts();
         let request = CountExecutionsRequest { filter: Some(filter), statuses, ..Default::default() };
         let reply = rpc!(self, count_executions, request)?;
+        warn_about_filter(&reply.warnings);
         Ok(Count { count: reply.count, at_least: reply.at_least })
+    }
+}
+
+fn warn_about_filter(warnings: &[String]) {
+    for warning in warnings {
+        tracing::warn!("filter: {warning}");
     }
 }

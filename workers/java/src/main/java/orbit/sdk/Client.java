@@ -188,6 +188,7 @@ public final class Client implements AutoCloseable {
 
     private ExecutionPage listPage(Orbit.ListExecutionsRequest.Builder request) throws InterruptedException {
         var response = call(OrbitServiceGrpc.getListExecutionsMethod(), request.build(), 0);
+        response.getWarningsList().forEach(warning -> Log.warn("filter: " + warning));
         List<String> statuses = request.getStatusesList();
         List<ExecutionSummary> executions = response.getExecutionsList().stream()
                 // Nodes up to 0.7.0 ignore a list of statuses.
@@ -201,6 +202,7 @@ public final class Client implements AutoCloseable {
     /** Counts the matching executions. */
     public ExecutionCount count(ExecutionFilter filter) throws InterruptedException {
         var response = call(OrbitServiceGrpc.getCountExecutionsMethod(), filter.countRequest(), 0);
+        response.getWarningsList().forEach(warning -> Log.warn("filter: " + warning));
         return new ExecutionCount(response.getCount(), response.getAtLeast());
     }
 
