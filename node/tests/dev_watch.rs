@@ -93,4 +93,6 @@ fn linked_folder_is_watched_even_if_it_links_back() {
     std::fs::write(linked.path().join("d.yaml"), TOP.replace("top", "linked")).unwrap();
     node.wait_for_log("deployed linked 1.0.0");
     assert!(!node.log().contains("not deployed"), "{}", node.log());
+    drop(linked);
+    node.wait_for_log("shared: not watched");
 }

@@ -32,7 +32,7 @@ pub use crate::document::invisible::{InvisibleCharacter, invisible_cause};
 pub use crate::document::summary::DefinitionSummary;
 pub use crate::expression::payload_scope::PayloadScope;
 pub use crate::footprint::{Footprint, FootprintBudget};
-pub use crate::input_mistakes::{invalid_character, seconds_mistake};
+pub use crate::input_mistakes::{invalid_character, time_mistake};
 pub use crate::preview::{Effect, Preview};
 pub use crate::released::internal::*;
 pub use crate::rerun::RerunPlan;

@@ -58,7 +58,8 @@ pub struct Conditions {
 impl Conditions {
     /// True if a condition is unknown to the nodes of cluster format 4.
     pub(crate) fn has_newer(&self) -> bool {
-        !self.comparisons.is_empty() || self.step.is_some() || self.finished_since_ms.is_some()
+        let Self { problem, error_code, parent, id_prefix, without_attention, .. } = self.clone();
+        *self != Self { problem, error_code, parent, id_prefix, without_attention, ..Self::default() }
     }
 
     pub(crate) fn is_empty(&self) -> bool {

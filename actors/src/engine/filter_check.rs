@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use workflow::definition::AttributeKind;
-use workflow::internal::{nearest_name, parse_rfc3339_ms, seconds_mistake};
+use workflow::internal::{invalid_character, nearest_name, parse_rfc3339_ms, time_mistake};
 
 use super::EngineCore;
 use crate::api::query::ExecutionQuery;
@@ -17,17 +17,18 @@ const DEFINITIONS_MAX: usize = 200;
 type Declared = BTreeMap<String, Vec<AttributeKind>>;
 
 impl EngineCore {
-    /// A message for each time in a filter that is probably in seconds.
-    pub async fn times_in_seconds(&self, query: &ExecutionQuery) -> Result<Vec<String>> {
+    /// A message for each time in a filter that is probably not in milliseconds.
+    pub async fn misread_times(&self, query: &ExecutionQuery) -> Result<Vec<String>> {
         let times = [
             ("since", query.filter.since_ms),
             ("until", query.filter.until_ms),
             ("finished_since", query.conditions.finished_since_ms),
             ("finished_until", query.conditions.finished_until_ms),
         ];
-        let mut found = Vec::from_iter(times.into_iter().filter_map(|(field, ms)| seconds_mistake(field, ms?)));
+        let mut found = Vec::from_iter(times.into_iter().filter_map(|(field, ms)| time_mistake(field, ms?)));
         for (key, operand) in attribute_conditions(query) {
-            let Some(mistake) = operand.parse().ok().and_then(|ms| seconds_mistake(&format!("attr.{key}"), ms)) else {
+            let whole = operand.parse::<f64>().ok().map(|number| number as u64);
+            let Some(mistake) = whole.and_then(|ms| time_mistake(&format!("attr.{key}"), ms)) else {
                 continue;
             };
             let declared = self.declared_attributes(query).await?.unwrap_or_default();
@@ -40,6 +41,9 @@ impl EngineCore {
 
     /// A message for each condition that no execution of a deployed workflow can meet.
     pub async fn unmet_conditions(&self, query: &ExecutionQuery) -> Result<Vec<String>> {
+        if let Some(contradiction) = contradiction(query) {
+            return Ok(vec![contradiction]);
+        }
         if let Some(name) = &query.filter.workflow {
             let names = self.selectable_workflows(query).await?;
             if !names.contains(name) {
@@ -84,6 +88,23 @@ impl EngineCore {
     }
 }
 
+/// A condition that nothing can meet, whatever is deployed.
+fn contradiction(query: &ExecutionQuery) -> Option<String> {
+    let (filter, conditions) = (&query.filter, &query.conditions);
+    let periods = [
+        ("`since` is not before `until`", filter.since_ms.zip(filter.until_ms)),
+        (
+            "`finished_since` is not before `finished_until`",
+            conditions.finished_since_ms.zip(conditions.finished_until_ms),
+        ),
+    ];
+    let empty = periods.into_iter().find(|(_, period)| period.is_some_and(|(from, to)| from >= to));
+    empty.map(|(cause, _)| format!("the period is empty, because {cause}")).or_else(|| {
+        let character = invalid_character(conditions.id_prefix.as_deref()?);
+        (!character.is_empty()).then(|| format!("no id begins with this `id_prefix`{character}"))
+    })
+}
+
 /// Each `NAME` or `NAME.OPERATOR`, with its operand.
 fn attribute_conditions(query: &ExecutionQuery) -> Vec<(String, String)> {
     let equal = query.filter.attributes.clone().into_iter().filter(|(name, _)| name != SCHEDULE_ATTRIBUTE);
@@ -104,6 +125,7 @@ fn mismatch(key: &str, operand: &str, declared: &Declared) -> Option<String> {
     let fits = |kind: &AttributeKind| match kind {
         AttributeKind::String => ["", "prefix"].contains(&operator),
         AttributeKind::Boolean => operator.is_empty() && ["true", "false"].contains(&operand),
+        AttributeKind::Integer if operator.is_empty() => operand.parse::<f64>().is_ok_and(|it| it.fract() == 0.0),
         AttributeKind::Integer | AttributeKind::Number | AttributeKind::Time => operator != "prefix" && is_number,
     };
     let kind = format!("{:?}", kinds.last()?).to_lowercase();

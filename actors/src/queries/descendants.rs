@@ -135,7 +135,7 @@ fn refuse<'a>(code: Code, problem: &str, obstacles: impl Iterator<Item = &'a Rel
     }
     let named = ids.iter().copied().take(NAMED_MAX).collect::<Vec<_>>().join(", ");
     let more = if ids.len() > NAMED_MAX { format!(" and {} more", ids.len() - NAMED_MAX) } else { String::new() };
-    Err(Error::new(code, format!("nothing was deleted, because {problem}: {named}{more}")))
+    Err(Error::new(code, format!("this request deleted nothing, because {problem}: {named}{more}")))
 }
 
 /// A page of the executions whose id is `id`, or begins with it and a dot.

@@ -22,6 +22,17 @@ fn time_in_seconds_changes_nothing_and_a_list_warns() {
             assert_says(&shop.get(&format!("{route}?{key}={SECONDS}"))["warnings"], "Unix seconds");
         }
     }
+    for (filter, form) in [
+        ("attr.due.gt=1798972447.5", "Unix seconds"),
+        ("since=20270103", "a date"),
+        ("until=20270103120000", "a date"),
+        ("until=1798972447000000", "microseconds"),
+        ("until=1798972447000000000", "nanoseconds"),
+    ] {
+        assert_says(shop.node.cli(&format!("cancel --yes --filter {filter}")).unwrap_err(), form);
+    }
+    let now_ms = &shop.state("o")["created_at_ms"];
+    assert_says(shop.send("executions", json!({"workflow": "order", "start_after_ms": now_ms})).text(), "not a delay");
     for command in ["list --since", "list --count --since", "problems --failed-since"] {
         assert_says(shop.run(&format!("{command} {SECONDS}")), "Unix seconds");
     }
@@ -57,6 +68,7 @@ fn filter_that_can_never_match_says_why() {
         ("attr.invoice.gt=4000", "has the type string"),
         ("attr.due=tomorrow", "has the type time"),
         ("attr.invoce=4711", "did you mean `invoice`"),
+        ("since=5,until=4", "the period is empty"),
         ("workflow=odrer", "did you mean `order`"),
         ("workflow=order,version=1.0", "has no version"),
     ] {
@@ -119,7 +131,8 @@ fn relative_reference_finds_an_embedded_schema() {
 #[test]
 fn check_names_the_keywords_that_a_draft_ignores() {
     let shop = Shop::new(&[]);
-    let output = "output: {$schema: 'http://json-schema.org/draft-04/schema#', oneOf: [{const: a}, {enum: [b]}]}";
+    let output =
+        "output: {$schema: 'http://json-schema.org/draft-04/schema#', id: 'urn:o', oneOf: [{const: a}, {enum: [b]}]}";
     shop.node.write("order.yaml", document("order", &format!("{output}\n{WAITS}")));
     let checked = shop.node.client("check order.yaml --deny-warnings").output().unwrap();
     assert!(checked.status.success());

@@ -39,6 +39,9 @@ fn batch_deletes_what_ended_before_a_time_except_what_is_retained() {
         finish(&shop, id)
     });
     shop.run("retain --for 400d --yes --filter id_prefix=kept");
+    assert_says(shop.node.cli("retain kept --for 0s").unwrap_err(), "--release");
+    assert_eq!(shop.ids(&format!("finished_until={}", ends[1] + 1)), ["kept", "old"]);
+    assert_eq!(shop.get(&format!("executions:count?finished_until={}", ends[0]))["count"], 0);
     let batch = shop.batch(json!({"action": "delete", "filter": {"finished_until": ends[1] + 1}}));
     assert_eq!(pick(&batch, "done failed"), json!([1, 1]));
     assert_eq!(shop.ids("since=0"), ["kept", "new", "open"]);

@@ -58,13 +58,13 @@ fn unsigned_ssl_check_of_slack_is_acknowledged_and_starts_nothing() {
 #[test]
 fn apply_creates_and_replaces_webhooks_only_if_all_are_valid() {
     let shop = Shop::new(&[&document("order", WAITS)]);
+    std::fs::create_dir(shop.node.dir.path().join("hooks")).unwrap();
     let apply = |text: &str, options: &str| {
-        shop.node.write("hooks.yaml", text);
-        shop.node.cli(&format!("webhook apply {}{options}", shop.node.dir.path().join("hooks.yaml").display()))
+        shop.node.write("hooks/all.yaml", text);
+        shop.node.cli(&format!("webhook apply hooks/all.yaml{options}"))
     };
-    let secret = shop.node.dir.path().join("secret");
-    std::fs::write(&secret, SECRET).unwrap();
-    let push = format!("{{name: push, workflow: order, scheme: github, secret_file: '{}'}}", secret.display());
+    shop.node.write("hooks/secret", SECRET);
+    let push = String::from("{name: push, workflow: order, scheme: github, priority: 1, secret_file: secret}");
     for (other, cause) in [("workflow: missing", "missing"), ("workflow: order, filtre: 'true'", "filtre")] {
         assert_says(apply(&format!("[{push}, {{name: b, {other}}}]"), "").unwrap_err(), cause);
     }

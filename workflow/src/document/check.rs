@@ -49,6 +49,8 @@ pub(super) struct Report {
     pub(super) is_normal_form: bool,
     /// The document's `check_formats`, if it is written.
     pub(super) checks_formats: Option<bool>,
+    /// True while a schema is checked in which `id` is a keyword.
+    pub(super) is_draft_4: bool,
     pub(super) patterns: PatternBudgets,
 }
 

@@ -101,7 +101,7 @@ impl Service {
         let is_unmet = found == 0 && filter.cursor.is_none() && (has_attributes || filter.workflow.is_some());
         let check = async {
             let scoped = if is_unmet || has_attributes { &self.scoped_query(query.clone()).await? } else { query };
-            let mut warnings = self.engine().times_in_seconds(scoped).await?;
+            let mut warnings = self.engine().misread_times(scoped).await?;
             if is_unmet {
                 warnings.extend(self.engine().unmet_conditions(scoped).await?);
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use orbit_actors::api::{ListExecutions, Register, SIGNAL_NAME_BYTES_MAX, StartExecution};
 use orbit_actors::internal::SCHEDULE_ATTRIBUTE;
 use workflow::event::is_own_code;
-use workflow::internal::{invalid_character, seconds_mistake};
+use workflow::internal::{invalid_character, time_mistake};
 use workflow::value::Payload;
 
 use crate::error::{Code, Error, Result};
@@ -72,9 +72,9 @@ pub(super) fn new_id(id: &str) -> Result<()> {
     Err(Error::new(Code::InvalidExecutionId, message + &invalid_character(id)))
 }
 
-/// Refuses a time that is probably in seconds. A request that changes something must not take it for one in 1970.
+/// Refuses a time that is probably not in milliseconds. A request that changes something must not misread it.
 pub(super) fn time(field: &str, ms: u64) -> Result<u64> {
-    seconds_mistake(field, ms).map_or(Ok(ms), refused)
+    time_mistake(field, ms).map_or(Ok(ms), refused)
 }
 
 /// Validates the id of an existing execution. The length limit is higher than for new ids, because generated child ids

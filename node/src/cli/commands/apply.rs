@@ -26,6 +26,9 @@ pub(super) trait Document: Sized {
 
     fn id(&self) -> &str;
 
+    /// Resolves the document's relative paths against the directory of its file.
+    fn resolve_paths(&mut self, _directory: &Path) {}
+
     /// The error for an invalid file or document.
     fn invalid(location: String, why: String) -> Error;
 }
@@ -55,7 +58,8 @@ impl Files {
             let (name, values) = read::<D>(path)?;
             for (index, json) in values.iter().enumerate() {
                 let location = format!("{name}, {} {}", D::NOUN, index + 1);
-                let result = D::parse(json).and_then(|document| {
+                let result = D::parse(json).and_then(|mut document| {
+                    document.resolve_paths(path.parent().unwrap_or(Path::new("")));
                     match locations.insert(document.id().to_owned(), location.clone()) {
                         Some(other) => {
                             Err(format!("the {} `{}` is already used in {other}", D::ID_TERM, document.id()))

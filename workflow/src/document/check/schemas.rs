@@ -76,6 +76,7 @@ pub(super) const TYPES: [&str; 7] = ["string", "integer", "number", "boolean", "
 
 /// Warns about all unknown keywords at the top level of a schema, and about likely typos at any depth.
 pub(super) fn check(schema: &Marked, path: &str, report: &mut Report) {
+    report.is_draft_4 = schema.get("$schema").and_then(Marked::text).is_some_and(|uri| uri.contains("draft-04"));
     for entry in schema.entries() {
         if report.has_warned_enough() {
             return;
@@ -148,7 +149,7 @@ fn format(schema: &Marked, path: &str, report: &mut Report) {
 }
 
 fn warn_if_typo(entry: &Entry, path: &str, report: &mut Report) {
-    if let Some(keyword) = nearest(&entry.key, KEYWORDS) {
+    if let Some(keyword) = nearest(&entry.key, KEYWORDS).filter(|_| !(report.is_draft_4 && entry.key == "id")) {
         let message =
             format!("`{}` is not a JSON Schema keyword and has no effect (did you mean `{keyword}`?)", entry.key);
         report.warn(entry.key_place, path, message);

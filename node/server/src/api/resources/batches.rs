@@ -5,7 +5,7 @@ mod fields;
 use axum::http::StatusCode;
 use axum::response::Response;
 use orbit_actors::api::{BatchAction, BatchFault, BatchStarted};
-use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest, Coverage, OnRepeat, RecoveryAction};
+use orbit_actors::internal::{BATCH_IDS_MAX, BatchDetails, BatchRequest, Coverage, RecoveryAction};
 use orbit_wire::api as pb;
 use serde::{Deserialize, Serialize};
 use workflow::value::Payload;
@@ -14,7 +14,6 @@ pub use self::fields::Fields;
 use self::fields::TargetFields;
 use super::commands::{FORCE_CANCEL, check_redrive};
 use super::executions::PAGE_SIZE;
-use super::migrations;
 use crate::access::audit::Change;
 use crate::api::filter::{self, Filter};
 use crate::api::registry::Body::{Optional, Required};
@@ -169,7 +168,7 @@ pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Resul
         Some(BatchAction::Pause | BatchAction::Resume | BatchAction::Delete) | None => {}
     }
     let query = request.query.clone();
-    let mistakes = service.engine().times_in_seconds(&service.scoped_query(query.clone()).await?).await?;
+    let mistakes = service.engine().misread_times(&service.scoped_query(query.clone()).await?).await?;
     mistakes.into_iter().try_for_each(validate::refused)?;
     let workflow = query.filter.workflow.clone();
     let dry_run = request.dry_run;

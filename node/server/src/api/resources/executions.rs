@@ -199,6 +199,11 @@ fn start_time(at_ms: Option<u64>, after_ms: Option<u64>) -> Result<Option<StartT
     if at_ms.is_some() && after_ms.is_some() {
         return Err(Error::invalid("`start_at_ms` and `start_after_ms` cannot be combined; give one of them"));
     }
+    const YEAR_S: u64 = 365 * 86_400;
+    if let Some(ms) = after_ms.filter(|ms| (ms / 1_000).abs_diff(crate::util::unix_seconds()) < 2 * YEAR_S) {
+        let message = format!("`start_after_ms` is {ms}, which looks like a time and not a delay; use `start_at_ms`");
+        return Err(Error::invalid(message));
+    }
     let at_ms = at_ms.map(|ms| validate::time("start_at_ms", ms)).transpose()?;
     Ok(at_ms.map(StartTime::At).or(after_ms.map(StartTime::After)))
 }

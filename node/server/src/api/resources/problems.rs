@@ -55,7 +55,7 @@ async fn list(service: Service, request: pb::ListProblemsRequest) -> Result<pb::
     let (mut problems, unavailable_shards) =
         service.engine().report(Coverage::of_flag(request.partial), report).await?;
     service.engine().add_advice(&mut problems).await;
-    let mistake = request.failed_since_ms.and_then(|ms| workflow::internal::seconds_mistake("failed_since_ms", ms));
+    let mistake = request.failed_since_ms.and_then(|ms| workflow::internal::time_mistake("failed_since_ms", ms));
     Ok(pb::ListProblemsResponse { unavailable_shards, warnings: Vec::from_iter(mistake), ..problems })
 }
 

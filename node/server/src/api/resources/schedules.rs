@@ -206,7 +206,7 @@ async fn backfill(service: Service, request: pb::BackfillScheduleRequest) -> Res
 
 async fn preview(service: Service, request: pb::PreviewScheduleRequest) -> Result<pb::PreviewScheduleResponse> {
     let mut preview = service.engine().preview_schedule(&request)?;
-    preview.warnings.extend(request.after_ms.and_then(|ms| workflow::internal::seconds_mistake("after_ms", ms)));
+    preview.warnings.extend(request.after_ms.and_then(|ms| workflow::internal::time_mistake("after_ms", ms)));
     Ok(preview)
 }
 

@@ -10,7 +10,7 @@ use orbit_server::internal::create_private_dir;
 use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
-use workflow::internal::seconds_mistake;
+use workflow::internal::time_mistake;
 
 use super::export::{DefinitionCache, HistoryExport};
 use super::{history, list};
@@ -103,7 +103,7 @@ impl RemoteCommand for Export {
 
     async fn execute(&self, client: &Client, output: &mut Output) -> Result<(), Error> {
         // Fail before the first file if the node is too old.
-        if let Some(mistake) = self.finished_since.and_then(|ms| seconds_mistake("--finished-since", ms)) {
+        if let Some(mistake) = self.finished_since.and_then(|ms| time_mistake("--finished-since", ms)) {
             output.note(format_args!("warning: {mistake}"));
         }
         let probe = Call::get(["v1", "executions"]).query("finished_since", Some(0)).query("limit", Some(1));

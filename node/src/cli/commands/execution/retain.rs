@@ -17,7 +17,7 @@ use crate::cli::output::{Output, time};
 #[derive(Debug, clap::Args)]
 pub(crate) struct Retain {
     /// Time from now for which it is kept at least, such as 400d. This never shortens an earlier request.
-    #[arg(long = "for", value_name = "DURATION", value_parser = values::duration, required_unless_present = "release")]
+    #[arg(long = "for", value_name = "DURATION", value_parser = hold, required_unless_present = "release")]
     duration: Option<Duration>,
     /// Let its retention and deletions apply again.
     #[arg(long, conflicts_with = "duration")]
@@ -26,6 +26,12 @@ pub(crate) struct Retain {
     remote: Remote,
     #[command(flatten)]
     targets: Targets,
+}
+
+/// The node takes 0 for a release.
+fn hold(text: &str) -> Result<Duration, String> {
+    let duration = values::duration(text)?;
+    if duration.as_millis() == 0 { Err("it must be above 0; use --release to end a hold".into()) } else { Ok(duration) }
 }
 
 #[derive(Deserialize)]

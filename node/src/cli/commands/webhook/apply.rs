@@ -2,7 +2,7 @@
 //!
 //! The node validates every webhook in a dry run before the first change. Each webhook is then a request of its own.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use orbit_client::webhooks::{Settings, Webhook};
 use orbit_client::{self as client, Call, Client, Idempotency, Response};
@@ -29,7 +29,8 @@ Example file:
   secret_file: stripe.secret
 
 A setting that the file omits is removed. No webhook is deleted.
-`secret_file` is read only to create a webhook; change a secret with `orbit webhook rotate`.";
+`secret_file` is relative to the file. It is read only to create a webhook; change a secret with
+`orbit webhook rotate`.";
 
 /// Create or replace webhooks from files; if any is invalid, nothing changes.
 #[derive(Debug, clap::Args)]
@@ -172,11 +173,20 @@ impl Document for WebhookDocument {
             let duration = text.as_deref().map(values::duration).transpose()?;
             settings.extend(duration.map(|duration| (field.to_owned(), Value::from(duration.as_millis() as u64))));
         }
+        // The priority is an expression, and a number is the simplest one.
+        if let Some(priority) = settings.get_mut("priority").filter(|value| value.is_number()) {
+            *priority = Value::from(priority.to_string());
+        }
         Ok(Self { name, settings, secret_file })
     }
 
     fn id(&self) -> &str {
         &self.name
+    }
+
+    fn resolve_paths(&mut self, directory: &Path) {
+        self.secret_file =
+            self.secret_file.take().map(|file| if file == Path::new("-") { file } else { directory.join(file) });
     }
 
     fn invalid(location: String, why: String) -> Error {

@@ -48,6 +48,10 @@ impl Files {
 
     fn load(&mut self, path: &Path) -> bool {
         let file = path.display();
+        if path.is_symlink() && !path.exists() {
+            tracing::warn!("{file}: not watched, because the target of this link does not exist");
+            return self.documents.remove(path).is_some();
+        }
         match source::compile(path) {
             Ok(Ok(compiled)) => {
                 let warnings = compiled.iter().flat_map(|document| &document.compiled.warnings);
@@ -101,6 +105,8 @@ fn collect(directory: &Path, stamps: &mut Stamps, visited: &mut HashSet<PathBuf>
         }
         if path.is_dir() {
             collect(&path, stamps, visited);
+        } else if path.is_symlink() && !path.exists() {
+            stamps.insert(path, (SystemTime::UNIX_EPOCH, 0));
         } else if source::format(&path).is_some()
             && !source::is_test_file(&path)
             && !name.as_encoded_bytes().ends_with(b".schema.json")
