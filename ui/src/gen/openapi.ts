@@ -7,6 +7,7 @@ export type webhooks = Record<string, never>;
 export interface components {
     schemas: {
         ActivityInterval: {
+            cancelled?: number;
             completed: number;
             duration_p50_ms?: number;
             duration_p95_ms?: number;
@@ -98,12 +99,13 @@ export interface components {
             warnings?: string[];
         };
         BatchBody: {
-            action: "cancel" | "pause" | "resume" | "redrive" | "signal" | "delete" | "migrate" | "retry_now" | "rerun";
+            action: "cancel" | "pause" | "resume" | "redrive" | "signal" | "delete" | "migrate" | "retry_now" | "rerun" | "retain";
             at?: "now" | "next_run" | null;
             drop_compensations?: boolean | null;
             dry_run?: boolean | null;
             execution_ids?: components["schemas"]["ExecutionId"][] | null;
             filter: components["schemas"]["BatchFilter"];
+            for_ms?: number | null;
             force?: boolean | null;
             from_step?: string | null;
             list_ids?: boolean | null;
@@ -136,6 +138,7 @@ export interface components {
             compare?: string[] | null;
             error_code?: string | null;
             finished_since?: string | number | null;
+            finished_until?: string | number | null;
             id_prefix?: string | null;
             parent?: string | null;
             problem?: "stuck" | "internal_error" | "suspended" | "no_worker" | "retrying" | "long_pause" | "refused_migration" | "compensation_failed" | "failed" | null | "stalled" | "uncertain_effects" | "time_ahead" | "long_attempt" | "late_success" | "dropped_signal" | "cancelled_rerun";
@@ -179,6 +182,7 @@ export interface components {
             execution_ids?: components["schemas"]["ExecutionId"][];
             prediction?: components["schemas"]["BatchPrediction"];
             total: components["schemas"]["Count"];
+            warnings?: string[];
         };
         BufferedSignal: {
             seq: number;
@@ -285,6 +289,7 @@ export interface components {
             count: components["schemas"]["Count"];
             groups?: components["schemas"]["ExecutionCount"][];
             unavailable_shards?: components["schemas"]["Count"][];
+            warnings?: string[];
         };
         CreateBackupRequest: {
             target?: string | null;
@@ -312,6 +317,7 @@ export interface components {
             workflow: string;
         };
         CreateWebhookRequest: {
+            dry_run?: boolean | null;
             name?: string | null;
             secret?: string | null;
             settings?: components["schemas"]["WebhookSettingsInput"];
@@ -460,6 +466,7 @@ export interface components {
             executions: components["schemas"]["Summary"][];
             next_cursor?: string;
             unavailable_shards?: components["schemas"]["Count"][];
+            warnings?: string[];
         };
         Explanation: {
             annotations: components["schemas"]["Annotation"][];
@@ -473,6 +480,7 @@ export interface components {
             next_version?: string;
             parent_execution_id?: string;
             parent_unit?: string;
+            retained_until_ms?: number;
             root_cause?: components["schemas"]["RootCause"];
             schedule_id?: string;
             steps: components["schemas"]["StepSummary"][];
@@ -775,6 +783,7 @@ export interface components {
             read_only_shards?: number[];
             unavailable_shards?: number[];
             unreachable_nodes: number[];
+            warnings?: string[];
         };
         ListQueuesResponse: {
             queues: components["schemas"]["QueueSummary"][];
@@ -1090,6 +1099,13 @@ export interface components {
             was_paused: boolean;
         };
         ResumeScheduleRequest: Record<string, never>;
+        RetainExecutionRequest: {
+            for_ms: number;
+        };
+        RetainExecutionResponse: {
+            execution_id: string;
+            retained_until_ms?: number;
+        };
         RootCause: {
             execution_id: string;
             message: string;
@@ -1538,11 +1554,14 @@ export interface components {
             workflow?: string | null;
         };
         UpdateWebhookRequest: {
+            dry_run?: boolean | null;
             revision?: number | null;
             settings?: components["schemas"]["WebhookSettingsInput"];
         };
         Usage: {
             at_least: boolean;
+            node_log_bytes?: number;
+            node_state_bytes?: number;
             workflows: components["schemas"]["WorkflowUsage"][];
         };
         VerifyBackupRequest: {
@@ -1648,6 +1667,7 @@ export interface components {
             runtime: string;
             sdk?: string;
             sessions: components["schemas"]["Count"];
+            slots?: components["schemas"]["Count"];
             worker_id: string;
         };
         Workers: {
@@ -1837,6 +1857,8 @@ export type ResultResponse = components['schemas']['ResultResponse'];
 export type ResumeClusterRequest = components['schemas']['ResumeClusterRequest'];
 export type ResumeClusterResponse = components['schemas']['ResumeClusterResponse'];
 export type ResumeScheduleRequest = components['schemas']['ResumeScheduleRequest'];
+export type RetainExecutionRequest = components['schemas']['RetainExecutionRequest'];
+export type RetainExecutionResponse = components['schemas']['RetainExecutionResponse'];
 export type RootCause = components['schemas']['RootCause'];
 export type RotateWebhookSecretRequest = components['schemas']['RotateWebhookSecretRequest'];
 export type Run = components['schemas']['Run'];
