@@ -212,6 +212,21 @@ def test_the_relay_waits_for_its_schema(sandbox, node, postgres):
     assert relay.get("/readyz").status == 200
 
 
+@pytest.mark.parametrize(
+    "restriction",
+    ["REVOKE UPDATE ON orbit.outbox FROM relay", "ALTER DATABASE {} SET default_transaction_read_only = on"],
+    ids=["revoked", "read-only"],
+)
+def test_a_relay_that_cannot_mark_requests_sends_none(sandbox, node, database, restriction):
+    database.run("SELECT orbit.start('inbox', %s)", database.name)
+    database.run(restriction.format(database.name))
+    relay = Relay(sandbox, [node], database)
+    until("the error", lambda: "cannot use the database" in sandbox.log(relay.name))
+    assert not exists(node, database.name)
+    assert "needs SELECT and UPDATE on orbit.outbox" in sandbox.log(relay.name)
+    assert relay.get("/readyz").status == 503
+
+
 def test_the_relay_refuses_a_pooler(node, database, pooler):
     result = run([*relay_command([node], pooler.url(database.name, "relay")), "--health-listen=127.0.0.1:0"])
     assert result.returncode == 1

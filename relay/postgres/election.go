@@ -96,6 +96,10 @@ func prepareSession(ctx context.Context, conn *pgx.Conn) error {
 	if version != schemaVersion {
 		return fmt.Errorf("the schema orbit has version %d, but this relay needs %d", version, schemaVersion)
 	}
+	// A relay that cannot mark would keep the lock from others, and send the same requests again and again.
+	if _, err := conn.Exec(ctx, markQuery, nil, nil, nil, nil); err != nil {
+		return fmt.Errorf("%w; the relay needs SELECT and UPDATE on orbit.outbox, on the primary", err)
+	}
 	_, err := conn.Exec(ctx, "SET idle_session_timeout = '"+sessionTimeout+"'")
 	return err
 }
