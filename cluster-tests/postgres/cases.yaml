@@ -42,7 +42,7 @@ a compensation blocks a step that arrives later:
   - {revert: {unknown: true}, returns: null}
   - {ledger: []}
 a success without a row does not cancel the refund in silence:
-  - {revert: {unknown: false}, fails: [EFFECT_NOT_RECORDED, final, known]}
+  - {revert: {unknown: false}, fails: [EFFECT_NOT_RECORDED, final, known], says: an operator resolved it}
   - {revert: {unknown: false}, fails: [EFFECT_NOT_RECORDED, final, known]}
   - {ledger: []}
 a compensation needs the key and the outcome of its step:

@@ -155,6 +155,28 @@ def test_refused_requests_are_marked_and_others_continue(sandbox, node, database
     await_status(node, "absent", "COMPLETED")
 
 
+def test_signals_wait_for_their_execution_however_long_they_were_queued(sandbox, node, database):
+    database.run("SELECT orbit.signal('tardy', 'note', '{\"n\": 1}')")
+    database.run("UPDATE orbit.outbox SET queued_at = now() - interval '1 hour'")
+    Relay(sandbox, [node], database)
+    until("the first answer", lambda: rows(database) != [("pending", None)])
+    assert rows(database) == [("pending", "NOT_FOUND")]
+    assert node.call("/v1/executions", {"workflow": "inbox", "execution_id": "tardy"}).status < 300
+    await_delivery(database)
+    assert notes(node, "tardy") == [1]
+
+
+def test_the_signals_of_an_absent_execution_share_one_wait_and_a_retry_renews_it(sandbox, node, database):
+    database.run("SELECT orbit.signal('never', 'end') FROM generate_series(1, 3)")
+    Relay(sandbox, [node], database, "--not-found-for=1s")
+    await_delivery(database)
+    assert rows(database) == [("failed", "NOT_FOUND")] * 3
+    assert database.run("SELECT attempts FROM orbit.outbox WHERE id > 1") == [(1,), (1,)]
+    database.run("SELECT orbit.retry(3)")
+    await_delivery(database)
+    assert database.value("SELECT attempts FROM orbit.outbox WHERE id = 3") > 1
+
+
 def test_an_unknown_workflow_holds_up_only_its_own_executions(sandbox, node, database):
     database.run("""SELECT orbit.start('later', id), orbit.signal(id, 'end')
         FROM generate_series(1, 40) n, concat('later-', n) id""")

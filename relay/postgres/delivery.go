@@ -20,6 +20,7 @@ const (
 	maxMessageLength = 2000
 	// unavailable is the code of an error that does not come from Orbit.
 	unavailable = "UNAVAILABLE"
+	notFound    = "NOT_FOUND"
 )
 
 // refusals are the errors that the request itself causes. Any other is retried, so a new code loses nothing.
@@ -50,7 +51,7 @@ func (r *relay) deliver(ctx context.Context, request request) result {
 		outcome = result{pending, answer.Code, answer.Message}
 	}
 	// Another system, or a parent, may be about to start the execution.
-	isAbsent := outcome.code == "NOT_FOUND" && request.AgeSeconds >= r.options.notFoundFor.Seconds()
+	isAbsent := outcome.code == notFound && request.AbsentSeconds >= r.options.notFoundFor.Seconds()
 	if isAbsent || slices.Contains(refusals, outcome.code) {
 		outcome.state = failed
 	}

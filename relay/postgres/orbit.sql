@@ -133,7 +133,8 @@ BEGIN
     END IF;
     IF orbit._claim(key, 'blocked', NULL, execution_id, step, NULL) AND request -> 'unknown' = 'false' THEN
         PERFORM orbit._fail('EFFECT_NOT_RECORDED', 'no effect', format(
-            'the step succeeded, but orbit.effects has no key %s; it ran unwrapped, or in another database', key));
+            'the step succeeded, but orbit.effects has no key %s; '
+            'it ran unwrapped or in another database, or an operator resolved it', key));
     END IF;
     UPDATE orbit.effects SET state = 'undoing' WHERE idempotency_key = key AND state = 'done' RETURNING * INTO effect;
     IF NOT FOUND THEN
@@ -215,6 +216,8 @@ CREATE TABLE orbit.outbox (
     -- The time of the call, or of the last retry or resend by an operator.
     queued_at timestamptz NOT NULL DEFAULT clock_timestamp(),
     due_at timestamptz NOT NULL DEFAULT clock_timestamp(),
+    -- Of a pending signal: the time since which Orbit has answered that its execution does not exist.
+    not_found_since timestamptz,
     finished_at timestamptz
 );
 CREATE INDEX outbox_due ON orbit.outbox (due_at) WHERE state = 'pending';
@@ -237,6 +240,12 @@ CREATE FUNCTION orbit._require_execution_id(value text) RETURNS void LANGUAGE sq
 RETURN orbit._require(
     length(value) <= 200 AND value COLLATE "C" ~ '^[A-Za-z0-9_.:-]+$' AND value ~ '[^.]',
     'execution_id must have 1 to 200 characters from A-Z a-z 0-9 - _ . : and not only dots');
+
+-- The relay would retry any other text for ever, as a version that is not deployed yet.
+CREATE FUNCTION orbit._require_version(value text) RETURNS void LANGUAGE sql
+RETURN orbit._require(
+    length(value) <= 256 AND value COLLATE "C" ~ '^[0-9]+[.][0-9]+[.][0-9]+([-+][A-Za-z0-9.+-]+)?$',
+    'version must be a semantic version such as 1.0.0, or NULL for the latest');
 
 -- Checks the payload of a new request, prepares its commit, and returns its size.
 CREATE FUNCTION orbit._admit(parameter text, payload json) RETURNS integer LANGUAGE plpgsql AS $$
@@ -262,7 +271,7 @@ CREATE FUNCTION orbit.start(
 BEGIN
     PERFORM orbit._require_name('workflow', workflow, 256),
         orbit._require_execution_id(execution_id),
-        CASE WHEN version IS NOT NULL THEN orbit._require_name('version', version, 256) END,
+        CASE WHEN version IS NOT NULL THEN orbit._require_version(version) END,
         CASE WHEN priority IS NOT NULL THEN orbit._require(priority BETWEEN 1 AND 5, 'priority must be 1 to 5') END,
         CASE WHEN fairness_key IS NOT NULL THEN orbit._require_name('fairness_key', fairness_key, 256) END;
     INSERT INTO orbit.outbox (

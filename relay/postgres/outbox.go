@@ -37,7 +37,7 @@ type request struct {
 	TTLMs          int64
 	Payload        []byte
 	Attempts       int
-	AgeSeconds     float64
+	AbsentSeconds  float64
 }
 
 type outbox struct{ pool *pgxpool.Pool }
@@ -54,7 +54,7 @@ WITH due AS (
 SELECT r.id, r.kind, r.ordering_key, coalesce(r.workflow, ''), coalesce(r.execution_id, ''), coalesce(r.version, ''),
     coalesce(r.priority, 0), coalesce(r.fairness_key, ''), coalesce(r.signal, ''), coalesce(r.correlation_key, ''),
     coalesce(r.dedup_id, ''), coalesce(r.ttl_ms, 0), CASE WHEN r.payload_bytes <= $4 THEN r.payload::text END,
-    r.attempts, date_part('epoch', now() - r.queued_at)
+    r.attempts, coalesce(date_part('epoch', now() - r.not_found_since), 0)
 FROM (SELECT ordering_key, min(due_at) AS due_at FROM due GROUP BY ordering_key) keys, LATERAL (
     SELECT * FROM orbit.outbox WHERE state = 'pending' AND ordering_key = keys.ordering_key
     ORDER BY kind <> 'start', id LIMIT $3
@@ -90,14 +90,17 @@ func (o outbox) payload(ctx context.Context, id int64) (payload []byte, err erro
 const markQuery = `
 UPDATE orbit.outbox o SET
     state = r.state, attempts = o.attempts + 1, error_code = nullif(r.code, ''), error_message = nullif(r.message, ''),
-    finished_at = CASE WHEN r.state <> 'pending' THEN now() END
+    finished_at = CASE WHEN r.state <> 'pending' THEN now() END,
+    not_found_since = CASE WHEN r.state = 'pending' THEN o.not_found_since END
 FROM unnest($1::bigint[], $2::text[], $3::text[], $4::text[]) r (id, state, code, message)
 WHERE o.id = r.id AND o.state NOT IN ('sent', 'failed')`
 
 // postponeQuery delays all requests of a key, so that fetchQuery does not read those that wait behind a retry.
+// They also share the wait for an absent execution. It begins with Orbit's answer, so an outage does not use it up.
 const postponeQuery = `
-UPDATE orbit.outbox o SET due_at = now() + r.delay
-FROM unnest($1::text[], $2::interval[]) r (key, delay)
+UPDATE orbit.outbox o SET
+    due_at = now() + r.delay, not_found_since = CASE WHEN r.is_absent THEN coalesce(o.not_found_since, now()) END
+FROM unnest($1::text[], $2::interval[], $3::boolean[]) r (key, delay, is_absent)
 WHERE o.state = 'pending' AND o.ordering_key = r.key`
 
 // mark stores the results in one transaction.
@@ -105,6 +108,7 @@ func (o outbox) mark(ctx context.Context, batches []batch) error {
 	var ids []int64
 	var states, codes, messages, postponed []string
 	var delays []time.Duration
+	var absent []bool
 	for _, b := range batches {
 		for index, result := range b.results {
 			ids = append(ids, b.requests[index].ID)
@@ -114,13 +118,14 @@ func (o outbox) mark(ctx context.Context, batches []batch) error {
 			if result.state == pending {
 				postponed = append(postponed, b.key)
 				delays = append(delays, retryDelay(b.requests[index].Attempts))
+				absent = append(absent, result.code == notFound)
 			}
 		}
 	}
 	statements := &pgx.Batch{}
 	statements.Queue(markQuery, ids, states, codes, messages)
 	if len(postponed) > 0 {
-		statements.Queue(postponeQuery, postponed, delays)
+		statements.Queue(postponeQuery, postponed, delays, absent)
 	}
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
