@@ -4,7 +4,7 @@
 #   revert: INPUT      Delivers the compensation. `idempotency_key` is added unless it is given.
 #     during: NAME     A disturbance of test_cases.py, while the delivery runs.
 #     returns: VALUE   Its output. For a script, only the note is compared.
-#     fails: [CODE, retryable | final, unknown | known], and `says`, a part of the message.
+#     fails: [CODE, retryable | final, unknown | known], and `says`, a part of the message. CODE may be A|B.
 #   sql: STATEMENT     Runs as the owner.
 #   ledger: [CENTS]    The wallet's entries so far. Each case ends with it, and the balance must be their sum.
 
@@ -140,7 +140,10 @@ the lock timeout ends a wait:
   - {ledger: []}
 a frozen worker loses its row and its writes:
   - {sql: UPDATE orbit.settings SET idle_timeout_ms = 300}
-  - {apply: {run: [$debit, $gate]}, during: freeze_and_compensate, fails: [UNHANDLED_ERROR, retryable, unknown]}
+  # An SDK that sends COMMIT together with orbit.finish cannot tell which of them met the closed connection.
+  - apply: {run: [$debit, $gate]}
+    during: freeze_and_compensate
+    fails: [UNHANDLED_ERROR|COMMIT_UNKNOWN, retryable, unknown]
   - {sql: UPDATE orbit.settings SET idle_timeout_ms = DEFAULT}
   - {apply: {run: [$debit, $gate]}, fails: [ALREADY_COMPENSATED, final, known]}
   - {ledger: []}

@@ -147,7 +147,8 @@ def check_outcome(action, outcome):
     assert "code" in outcome, outcome
     found = [outcome["code"], "retryable" if outcome["retryable"] else "final"]
     found.append("unknown" if outcome["unknown"] else "known")
-    assert found[: len(action["fails"])] == action["fails"], outcome
+    for value, expected in zip(found, action["fails"], strict=False):
+        assert value in expected.split("|"), outcome
     assert action.get("says", "") in outcome["message"]
 
 

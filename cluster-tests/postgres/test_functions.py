@@ -1,6 +1,7 @@
 """The wrappers as inline steps of durable functions, with blobs, and the misuses that only one SDK allows."""
 
 import asyncio
+import time
 from dataclasses import dataclass
 
 import psycopg
@@ -82,10 +83,8 @@ def roll_back(tx):
     raise psycopg.Rollback
 
 
-@pytest.mark.parametrize(
-    ("misuse", "code"), [(roll_back, "TRANSACTION_ENDED"), (psycopg.Connection.commit, "UNHANDLED_ERROR")]
-)
-def test_psycopgs_own_ways_to_end_a_transaction_are_no_success(db, database, misuse, code):
+@pytest.mark.parametrize("misuse", [roll_back, psycopg.Connection.commit])
+def test_psycopgs_own_ways_to_end_a_transaction_are_no_success(db, database, misuse):
     @db.transaction
     def debit(cents: int, tx: psycopg.Connection) -> None:
         tx.execute("SELECT move('debit', 1, %s)", [-cents])
@@ -93,7 +92,7 @@ def test_psycopgs_own_ways_to_end_a_transaction_are_no_success(db, database, mis
 
     with pytest.raises(Failure) as raised:
         asyncio.run(testing.run(debit, 5))
-    assert raised.value.code == code
+    assert raised.value.code == "TRANSACTION_ENDED"
     assert database.run("SELECT FROM ledger UNION ALL SELECT FROM orbit.effects") == []
 
 
@@ -106,3 +105,50 @@ def test_a_body_that_does_not_fit_is_refused_at_once(db):
         db.compensation(lambda input: None)
     with pytest.raises(RuntimeError, match="runs only as a task"):
         db.transaction(lambda input, tx: None)(1)
+
+
+@pytest.mark.parametrize("method", ["commit", "rollback"])
+def test_a_python_body_cannot_end_its_transaction_through_the_connection(database, method):
+    with ConnectionPool(database.url("shop"), min_size=1, open=True, kwargs={"autocommit": True}) as pool:
+
+        @Database(pool).transaction
+        def debit(cents: int, tx):
+            getattr(tx, method)()
+            tx.execute("SELECT move('', 0, %s)", [cents])
+
+        with pytest.raises(Failure) as raised:
+            asyncio.run(testing.run(debit, -5))
+        assert (raised.value.code, raised.value.retryable) == ("TRANSACTION_ENDED", False)
+        with pool.connection() as connection:
+            getattr(connection, method)()
+    assert database.run("SELECT FROM ledger") == []
+
+
+def test_a_python_step_that_is_cancelled_while_it_waits_leaves_its_pool_usable(database):
+    async def debit(cents: int, tx):
+        await tx.execute("SELECT move('', 0, %s)", [cents])
+
+    async def deliver_twice():
+        async with AsyncConnectionPool(database.url("shop"), min_size=1, open=False) as pool:
+            handler = Database(pool).transaction(debit)
+            with database.connect() as rival, rival.transaction(force_rollback=True):
+                rival.execute("SELECT orbit.begin_step('test', '', '', '', '-5')")
+                with pytest.raises(Failure):
+                    await testing.run(handler, -5, timeout=0.3)
+                assert database.run("SELECT FROM pg_locks WHERE NOT granted") == []
+            await testing.run(handler, -5)
+
+    asyncio.run(deliver_twice())
+    assert database.run("SELECT cents FROM ledger") == [(-5,)]
+
+
+def test_a_python_body_that_idles_too_long_is_told_why(db, database):
+    database.run("UPDATE orbit.settings SET idle_timeout_ms = 200")
+    with pytest.raises(Failure, match="idle-in-transaction timeout"):
+        asyncio.run(testing.run(db.transaction(lambda seconds, tx: time.sleep(seconds)), 1))
+
+
+def test_python_exchanges_values_larger_than_a_sockets_buffer(db):
+    echo = db.transaction(lambda text, tx: text)
+    text = "ü" * 1_000_000
+    assert [asyncio.run(testing.run(echo, text)) == text for _ in range(2)] == [True, True]

@@ -1,6 +1,7 @@
 """Tasks and inline steps whose writes to PostgreSQL commit once. Needs the extra `postgres`, and `orbit.sql`.
 
 The protocol is in the SQL functions. An attempt is: BEGIN, `orbit.begin_…`, the body, `orbit.finish`, COMMIT.
+The statements on each side of the body share a round trip, so an attempt has as many as a plain transaction.
 """
 
 import asyncio
@@ -8,11 +9,15 @@ import functools
 import inspect
 import random
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any, NoReturn, TypeVar
 
 import psycopg
-from psycopg.rows import tuple_row
+from psycopg import generators
+from psycopg.abc import PQGen
+from psycopg.pq import ExecStatus
+from psycopg.pq.abc import PGresult
 from psycopg_pool import AsyncConnectionPool, ConnectionPool
 
 from . import _handler, _json
@@ -24,12 +29,14 @@ __all__ = ["Database"]
 
 In = TypeVar("In")
 Out = TypeVar("Out")
+_Connection = psycopg.Connection[Any] | psycopg.AsyncConnection[Any]
+_Statement = tuple[str, list[str]]
 
 MAX_REPEATS = 10
 MAX_CAUSES = 32
-BEGIN_STEP = "SELECT claimed, stored FROM orbit.begin_step(%s, %s, %s, %s, %s)"
-BEGIN_COMPENSATION = "SELECT claimed, stored FROM orbit.begin_compensation(%s, %s, %s)"
-FINISH = "SELECT orbit.finish(%s, %s)"
+BEGIN_STEP = "SELECT claimed, stored FROM orbit.begin_step($1, $2, $3, $4, $5)"
+BEGIN_COMPENSATION = "SELECT claimed, stored FROM orbit.begin_compensation($1, $2, $3)"
+FINISH = "SELECT orbit.finish($1, $2)"
 # SQLSTATEs.
 CONFLICTS = ("40001", "40P01")
 ABORTED = "25P02"
@@ -102,9 +109,21 @@ class _Attempt:
         self.is_committing = False
         self._repeats = 0
 
-    def begin(self) -> tuple[str, list[str]]:
+    def claim(self) -> _Statement:
         ctx = self.context
         return BEGIN_STEP, [ctx.idempotency_key, ctx.task, ctx.execution_id, ctx.step_id, ctx._source.payload.decode()]
+
+    def begin(self, tx: _Connection) -> PQGen[tuple[str, str]]:
+        """Returns the claimed key and the stored output. Each is empty if it is NULL."""
+        level = f" ISOLATION LEVEL {tx.isolation_level.name.replace('_', ' ')}" if tx.isolation_level else ""
+        access = {None: "", True: " READ ONLY", False: " READ WRITE"}[tx.read_only]
+        _, row = yield from _exchange(tx, [(f"BEGIN{level}{access}", []), self.claim()])
+        claimed, stored = ((row.get_value(0, column) or b"").decode(tx.info.encoding) for column in (0, 1))
+        return claimed, stored
+
+    def commit(self, tx: _Connection, *statements: _Statement) -> PQGen[None]:
+        self.is_committing = True
+        yield from _exchange(tx, [*statements, ("COMMIT", [])])
 
     def argument(self, stored: str) -> Any:
         return self.input
@@ -128,6 +147,8 @@ class _Attempt:
         """The seconds until the next repeat. Raises the task's failure if there is none."""
         was_committing = self.is_committing
         self.is_committing = False
+        if isinstance(error, psycopg.Rollback):
+            _refuse_end()
         cause = _database_error(error)
         state = (cause.sqlstate or "") if cause else ""
         if state in CONFLICTS and self._repeats < MAX_REPEATS:
@@ -144,7 +165,7 @@ class _Attempt:
 
 
 class _CompensationAttempt(_Attempt):
-    def begin(self) -> tuple[str, list[str]]:
+    def claim(self) -> _Statement:
         ctx = self.context
         return BEGIN_COMPENSATION, [ctx.execution_id, ctx.step_id, ctx._source.payload.decode()]
 
@@ -159,17 +180,18 @@ class _CompensationAttempt(_Attempt):
 async def _run_async(pool: AsyncConnectionPool[Any], attempt: _Attempt) -> Any:
     while True:
         try:
-            async with pool.connection() as tx, tx.transaction():
-                cursor = psycopg.AsyncCursor(tx, row_factory=tuple_row)
-                ((claimed, stored),) = await (await cursor.execute(*attempt.begin())).fetchall()
-                if claimed is None:
-                    output = await attempt.off_loop(attempt.load, stored)
-                else:
+            async with pool.connection() as tx:
+                with _guard(tx):
+                    claimed, stored = await tx.wait(attempt.begin(tx))
+                    if not claimed:
+                        output = await attempt.off_loop(attempt.load, stored)
+                        await tx.wait(attempt.commit(tx))
+                        return output
                     output = await attempt.body(await attempt.off_loop(attempt.argument, stored), tx)
-                    await cursor.execute(FINISH, [claimed, await attempt.off_loop(attempt.encode, output)])
-                attempt.is_committing = True
-                return output
-            _refuse_rollback()
+                    result = await attempt.off_loop(attempt.encode, output)
+                    async with tx.lock:
+                        await tx.wait(attempt.commit(tx, (FINISH, [claimed, result])))
+                    return output
         except Exception as error:  # noqa: BLE001 - raised again unless it is a conflict
             await asyncio.sleep(attempt.delay_after(error))
 
@@ -177,24 +199,68 @@ async def _run_async(pool: AsyncConnectionPool[Any], attempt: _Attempt) -> Any:
 def _run(pool: ConnectionPool[Any], attempt: _Attempt) -> Any:
     while True:
         try:
-            with pool.connection() as tx, tx.transaction():
-                cursor = psycopg.Cursor(tx, row_factory=tuple_row)
-                ((claimed, stored),) = cursor.execute(*attempt.begin()).fetchall()
-                if claimed is None:
+            with pool.connection() as tx, _guard(tx):
+                claimed, stored = tx.wait(attempt.begin(tx))
+                if not claimed:
                     output = attempt.load(stored)
-                else:
-                    output = attempt.body(attempt.argument(stored), tx)
-                    cursor.execute(FINISH, [claimed, attempt.encode(output)])
-                attempt.is_committing = True
+                    tx.wait(attempt.commit(tx))
+                    return output
+                output = attempt.body(attempt.argument(stored), tx)
+                result = attempt.encode(output)
+                with tx.lock:
+                    tx.wait(attempt.commit(tx, (FINISH, [claimed, result])))
                 return output
-            _refuse_rollback()
         except Exception as error:  # noqa: BLE001 - raised again unless it is a conflict
             attempt.context.sleep(attempt.delay_after(error))
 
 
-def _refuse_rollback() -> NoReturn:
-    """psycopg's transaction block swallows `Rollback`, which must not count as a success."""
-    raise Failure("TRANSACTION_ENDED", "the body raised Rollback; raise a Failure", retryable=False, unknown=True)
+def _exchange(tx: _Connection, statements: list[_Statement]) -> PQGen[list[PGresult]]:
+    """Runs statements in one round trip, for `tx.wait`. Postgres skips those after an error.
+
+    This drives libpq's pipeline mode directly, because `tx.pipeline()` costs more CPU than the round trips it saves.
+    One string of statements would need literals, which would put inputs and outputs into the server's error log.
+    """
+    pgconn = tx.pgconn
+    encoding = tx.info.encoding
+    encoded = [(query.encode(), [value.encode(encoding) for value in values]) for query, values in statements]
+    results: list[PGresult] = []
+    try:
+        pgconn.enter_pipeline_mode()
+        for query, values in encoded:
+            pgconn.send_query_params(query, values)
+        pgconn.pipeline_sync()
+        yield from generators.send(pgconn)
+        for _ in range(len(statements) + 1):
+            results += yield from generators.fetch_many(pgconn)
+        pgconn.exit_pipeline_mode()
+    except psycopg.OperationalError:
+        _raise_first_error(results, encoding)  # The server may have said why it closed the connection.
+        raise
+    _raise_first_error(results, encoding)
+    return results[: len(statements)]
+
+
+def _raise_first_error(results: list[PGresult], encoding: str) -> None:
+    for result in results:
+        if result.status == ExecStatus.FATAL_ERROR:
+            raise psycopg.errors.error_from_result(result, encoding)
+
+
+@contextmanager
+def _guard(tx: _Connection) -> Iterator[None]:
+    """Refuses `tx.commit()` and `tx.rollback()`, and keeps a connection with half an exchange out of the pool."""
+    vars(tx).update(commit=_refuse_end, rollback=_refuse_end)
+    try:
+        yield
+    finally:
+        del tx.commit, tx.rollback
+        if tx.pgconn.pipeline_status:
+            tx.pgconn.finish()
+
+
+def _refuse_end() -> NoReturn:
+    message = "the body tried to end its transaction; return to commit, or raise a Failure to roll back"
+    raise Failure("TRANSACTION_ENDED", message, retryable=False, unknown=True)
 
 
 def _database_error(error: BaseException | None) -> psycopg.Error | None:
