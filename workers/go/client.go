@@ -21,6 +21,8 @@ const (
 	attemptTimeout = 20 * time.Second
 	// waitMs is the duration of one long poll. It must be shorter than attemptTimeout.
 	waitMs = 10_000
+	// firstWaitMs is the wait of a start. The start is unconfirmed meanwhile, so a longer wait is a request of its own.
+	firstWaitMs = 2_000
 )
 
 // ClientOptions configure a [Client]. All fields are optional.
@@ -117,12 +119,40 @@ func (c *Client) StartAfter(
 	return c.start(ctx, &apipb.StartExecutionRequest{Workflow: workflow, StartAfterMs: delayMs}, input, options)
 }
 
+// StartAndWait is [Client.Start] and then [Execution.Result], in one request if the execution is short.
+// The end of ctx does not cancel the execution, so set an id to find it again.
+func (c *Client) StartAndWait(ctx context.Context, workflow string, input any, options StartOptions, target any) error {
+	options.ID = cmp.Or(options.ID, rand.Text())
+	request := &apipb.StartExecutionRequest{Workflow: workflow, WaitMs: optional[uint64](firstWaitMs)}
+	execution, state, err := c.startWithState(ctx, request, input, options)
+	// A node refuses the whole request if the caller may not read.
+	var refusal *RequestError
+	if errors.As(err, &refusal) && refusal.Code == "FORBIDDEN" {
+		execution, err = c.Start(ctx, workflow, input, options)
+	}
+	if err != nil {
+		return err
+	}
+	if isFinished(state) {
+		return execution.output(ctx, state, target)
+	}
+	return execution.Result(ctx, target)
+}
+
 func (c *Client) start(
 	ctx context.Context, request *apipb.StartExecutionRequest, input any, options StartOptions,
 ) (*Execution, error) {
+	execution, _, err := c.startWithState(ctx, request, input, options)
+	return execution, err
+}
+
+// startWithState also returns the state, which is nil unless the node has waited.
+func (c *Client) startWithState(
+	ctx context.Context, request *apipb.StartExecutionRequest, input any, options StartOptions,
+) (*Execution, *apipb.ExecutionState, error) {
 	data, err := payload(input)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if options.Traceparent != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, "traceparent", options.Traceparent)
@@ -132,11 +162,11 @@ func (c *Client) start(
 	request.Priority, request.FairnessKey = optional(options.Priority), optional(options.FairnessKey)
 	var response apipb.StartExecutionResponse
 	if err := c.call(ctx, apipb.OrbitService_StartExecution_FullMethodName, request, &response); err != nil {
-		return nil, fmt.Errorf("starting execution %s: %w", id, err)
+		return nil, nil, fmt.Errorf("starting execution %s: %w", id, err)
 	}
 	// An interceptor may have changed the id. If a random one exists, an earlier attempt created it.
 	created := response.Created || options.ID == "" && response.ExecutionId == id
-	return &Execution{ID: cmp.Or(response.ExecutionId, id), Created: created, client: c}, nil
+	return &Execution{ID: cmp.Or(response.ExecutionId, id), Created: created, client: c}, response.State, nil
 }
 
 // SignalWithStartOptions configure [Client.SignalWithStart]. ID and Signal are required.

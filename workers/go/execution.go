@@ -67,14 +67,17 @@ func (e *Execution) Result(ctx context.Context, target any) error {
 		if err := e.client.call(ctx, apipb.OrbitService_WaitExecution_FullMethodName, request, &response); err != nil {
 			return err
 		}
-		switch response.GetSummary().GetStatus() {
-		case "COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT":
+		if isFinished(&response) {
 			return e.output(ctx, &response, target)
 		}
 		if err := pauseBetweenPolls(ctx); err != nil {
 			return err
 		}
 	}
+}
+
+func isFinished(state *apipb.ExecutionState) bool {
+	return slices.Contains([]string{"COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT"}, state.GetSummary().GetStatus())
 }
 
 // pauseBetweenPolls prevents a busy loop, because a draining node answers immediately.

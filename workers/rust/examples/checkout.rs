@@ -36,7 +36,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
 
     let client = Client::new(&addresses)?;
     client.deploy(WORKFLOW).await?;
-    let receipt: String = client.start("checkout", Order { cents: 500 }).id("o-1").await?.result().await?;
+    let receipt: String = client.start("checkout", Order { cents: 500 }).id("o-1").result().await?;
     println!("{receipt}");
 
     drop(stop);

@@ -11,5 +11,6 @@ mod lifecycle;
 mod observability;
 mod operations;
 mod replies;
+mod start_and_wait;
 mod support;
 mod worker;

@@ -7,7 +7,7 @@ import type { FunctionDefinition } from "./functions/definition.js";
 import { DOCUMENT_SEPARATOR, sourceOf } from "./functions/document.js";
 import { inspection } from "./functions/inspection.js";
 import { isEquivalent } from "./functions/redeploy.js";
-import { OrbitService } from "./gen/orbit/api/v1/orbit_pb.js";
+import { OrbitService, type StartExecutionRequest } from "./gen/orbit/api/v1/orbit_pb.js";
 import type { Interceptor } from "./interceptor.js";
 import { encode } from "./json.js";
 import { encodeFilter, executionSummary } from "./listing.js";
@@ -15,9 +15,14 @@ import type { Count, ExecutionSummary, Filter, Page } from "./listing.js";
 import { checkInteger, connectionOptions, isUnixTimeMs, MAX_TIMER_MS, parseAddresses } from "./options.js";
 import type { CallOptions, ConnectionOptions } from "./options.js";
 import { Schedule, type ScheduleState, scheduleState } from "./schedule.js";
+import type { Schema } from "./schema.js";
 import { createStub, type Stub } from "./stub.js";
 
 const api = OrbitService.method;
+/** The start is unconfirmed while it waits, so a longer wait is a request of its own. */
+const FIRST_WAIT_MS = 2_000;
+
+type StartRequest = Omit<StartExecutionRequest, "$typeName" | "$unknown"> & { executionId: string };
 
 export interface ClientOptions extends ConnectionOptions {
   /** Time for which a request is retried after its first transient error. Defaults to 30,000. */
@@ -131,6 +136,32 @@ export class Client {
 
   /** Starts an execution. Repeating the call with the same id and input returns the same execution. */
   async start(workflow: string, input: unknown = {}, options: StartOptions = {}): Promise<Execution> {
+    const request = await this.#startRequest(workflow, input, options);
+    const { created } = await this.#nodes.call(api.startExecution, request, options);
+    return new Execution(request.executionId, this.#nodes, this.#payloads, created || options.id === undefined);
+  }
+
+  /**
+   * `start` and then `Execution.result`, in one request if the execution is short.
+   * Aborting `signal` does not cancel the execution, so pass an `id` to find it again.
+   */
+  async startAndWait<T>(
+    workflow: string,
+    input: unknown = {},
+    options: StartOptions & { schema?: Schema<T> } = {},
+  ): Promise<T> {
+    const request = await this.#startRequest(workflow, input, options);
+    const { executionId, state } = await this.#nodes
+      .call(api.startExecution, { ...request, waitMs: BigInt(FIRST_WAIT_MS) }, options, { waitMs: FIRST_WAIT_MS })
+      .catch((error: unknown) => {
+        // A node refuses the whole request if the caller may not read.
+        if (!(error instanceof OrbitError && error.code === "FORBIDDEN")) throw error;
+        return this.#nodes.call(api.startExecution, request, options);
+      });
+    return this.execution(executionId || request.executionId).resultFrom(state?.state, options.schema, options);
+  }
+
+  async #startRequest(workflow: string, input: unknown, options: StartOptions): Promise<StartRequest> {
     const { id = randomUUID(), version, priority, fairnessKey } = options;
     if (priority !== undefined) checkInteger("priority", priority, 1, 5);
     if (isUnixTimeMs(options.startAfterMs)) {
@@ -141,9 +172,7 @@ export class Client {
       startAfterMs: milliseconds("startAfterMs", options.startAfterMs),
     };
     const data = await this.#payloads.encode(input, options.signal);
-    const request = { workflow, version, priority, fairnessKey, ...delay, executionId: id, input: data };
-    const { created } = await this.#nodes.call(api.startExecution, request, options);
-    return new Execution(id, this.#nodes, this.#payloads, created || options.id === undefined);
+    return { workflow, version, priority, fairnessKey, ...delay, executionId: id, input: data };
   }
 
   /** Sends a signal, and atomically starts the execution first if it does not exist. */

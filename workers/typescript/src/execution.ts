@@ -206,7 +206,13 @@ export class Execution {
 
   /** Waits for the output of the last run. Throws an ExecutionError if the execution does not complete. */
   async result<T>(schema?: Schema<T>, options: CallOptions = {}): Promise<T> {
-    const state = await this.#wait(options);
+    return this.resultFrom(undefined, schema, options);
+  }
+
+  /** @internal Like `result`, but does not wait if `known` is a final state. */
+  async resultFrom<T>(known: Uint8Array | undefined, schema: Schema<T> | undefined, options: CallOptions): Promise<T> {
+    let state = known && (decode(known) as ExecutionState);
+    if (!state || UNFINISHED.has(state.status)) state = await this.#wait(options);
     if (state.status !== "COMPLETED") throw new ExecutionError(this.id, state.status, state.error);
     const output = state.omitted?.includes("output") ? await this.#output(state.run, options) : state.output;
     return validate(schema, await this.#payloads.load(output ?? null, "output", options.signal), "output");

@@ -1,12 +1,13 @@
 """Deploys workflows, and starts and finds executions."""
 
+import asyncio
 import uuid
 from collections.abc import AsyncIterator, Sequence
 from datetime import datetime, timedelta
 from pathlib import Path
-from typing import Any, Self, Unpack
+from typing import Any, Self, TypeVar, Unpack, overload
 
-from . import _deploy, _execution, _json, _listing, _times
+from . import _deploy, _execution, _json, _listing, _start, _times
 from ._blobs.transfer import Blobs, Payloads
 from ._callbacks import DeferredResult, KeyedSignal
 from ._errors import Failure
@@ -17,8 +18,11 @@ from ._interceptor import Interceptor
 from ._listing import Count, ExecutionSummary, Filter, Page
 from ._rpc import Rpc
 from ._schedule import Schedule, ScheduleState, schedule_state
+from ._start import StartOptions
 from ._stub import Stub
 from ._transport import Addresses, Tls, Token, Transport
+
+T = TypeVar("T")
 
 RETRY_SECONDS = 30
 
@@ -79,20 +83,51 @@ class Client:
 
         `start_at`, or `start_after` in seconds, delays its first step. Nodes up to 0.7.0 ignore the delay.
         """
-        request = pb.StartExecutionRequest(
-            workflow=workflow,
+        options = StartOptions(
+            id=id,
             version=version,
-            input=await self._payloads.encode(input),
-            execution_id=str(uuid.uuid4()) if id is None else id,
             priority=priority,
             fairness_key=fairness_key,
-            start_at_ms=None if start_at is None else _times.unix_ms("start_at", start_at),
-            start_after_ms=None if start_after is None else _times.start_delay_ms(start_after),
+            start_at=start_at,
+            start_after=start_after,
         )
-        metadata = {"traceparent": traceparent} if traceparent else {}
-        method = "OrbitService/StartExecution"
-        response = await self._rpc.call(method, request, pb.StartExecutionResponse, metadata=metadata)
+        request = _start.start_request(workflow, await self._payloads.encode(input), options)
+        response = await _start.send(self._rpc, request, traceparent)
         return Execution(self, response.execution_id or request.execution_id, response.created or id is None)
+
+    @overload
+    async def start_and_wait(
+        self, workflow: str, input: Any, type: type[T], *, timeout: float | None = None, **options: Unpack[StartOptions]
+    ) -> T: ...
+    @overload
+    async def start_and_wait(
+        self,
+        workflow: str,
+        input: Any = None,
+        type: Any = Any,
+        *,
+        timeout: float | None = None,
+        **options: Unpack[StartOptions],
+    ) -> Any: ...
+    async def start_and_wait(
+        self,
+        workflow: str,
+        input: Any = None,
+        type: Any = Any,
+        *,
+        timeout: float | None = None,
+        **options: Unpack[StartOptions],
+    ) -> Any:
+        """`start` and then `Execution.result`, in one request if the execution is short.
+
+        Raises TimeoutError after `timeout` seconds. The execution continues, so pass an `id` to find it again.
+        """
+        decode = _json.decoder(type)
+        async with asyncio.timeout(None if timeout is None else _times.to_seconds("timeout", timeout)):
+            request = _start.start_request(workflow, await self._payloads.encode(input), options)
+            response = await _start.send_with_wait(self._rpc, request, options.get("traceparent"))
+            execution = Execution(self, response.execution_id or request.execution_id)
+            return decode(await execution._output(response.state), "output")
 
     async def signal_with_start(
         self,

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 WAIT_SECONDS = 20
+FINISHED = frozenset({"COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT"})
 
 
 def signal_request(id: str, name: str, payload: bytes | None, dedup_id: str | None) -> pb.SignalExecutionRequest:
@@ -200,15 +201,23 @@ class Execution:
     async def result(self, type: Any = Any) -> Any:
         """Waits for the last run to end. Returns its output, or raises `ExecutionFailed`."""
         decode = _json.decoder(type)
+        return decode(await self._output(await self.__wait()), "output")
+
+    async def __wait(self) -> pb.ExecutionState:
         request = pb.WaitExecutionRequest(execution_id=self.id, timeout_ms=WAIT_SECONDS * 1000)
         timeout = WAIT_SECONDS + ATTEMPT_SECONDS
         while True:
             response = await self._call("OrbitService/WaitExecution", request, pb.ExecutionState, timeout=timeout)
-            if (status := response.summary.status) in ("COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT"):
-                break
+            if response.summary.status in FINISHED:
+                return response
             await asyncio.sleep(0.1)  # A node that is shutting down responds without waiting.
+
+    async def _output(self, response: pb.ExecutionState) -> Any:
+        """The output in a final state. If the state is empty or unfinished, it waits for the final one."""
+        if response.summary.status not in FINISHED:
+            response = await self.__wait()
         state = _json.parse(response.state)
-        if status != "COMPLETED":
+        if (status := response.summary.status) != "COMPLETED":
             error = {"code": status, "message": ""} | (state.get("error") or {})
             raise ExecutionFailed(error["code"], error["message"], status=status, details=error.get("details"))
         if "output" in state.get("omitted", ()):
@@ -221,4 +230,4 @@ class Execution:
                 hint = f"upgrade the node or read GET /v1/executions/{self.id}/output"
                 raise OrbitError("PAYLOAD_TOO_LARGE", f"the execution completed with a large output; {hint}") from None
             state["output"] = _json.parse(output.payload)
-        return decode(await self.__payloads.load(state.get("output"), "output"), "output")
+        return await self.__payloads.load(state.get("output"), "output")

@@ -16,6 +16,7 @@ from ._interceptor import Interceptor
 from ._reply import ReplyOptions
 from ._rpc import ThreadedChannel
 from ._schedule import Schedule
+from ._start import StartOptions
 from ._stub import Stub
 from ._times import to_seconds
 from ._transport import Addresses, Tls, Token
@@ -148,6 +149,24 @@ class SyncClient:
     def schedule(self, id: str) -> "SyncSchedule":
         """Returns the handle of a new or existing schedule, without a request."""
         return SyncSchedule(self._loop, self._async.schedule(id))
+
+    @overload
+    def start_and_wait(
+        self, workflow: str, input: Any, type: type[T], *, timeout: float | None = None, **options: Unpack[StartOptions]
+    ) -> T: ...
+    @overload
+    def start_and_wait(
+        self,
+        workflow: str,
+        input: Any = None,
+        type: Any = Any,
+        *,
+        timeout: float | None = None,
+        **options: Unpack[StartOptions],
+    ) -> Any: ...
+    def start_and_wait(self, *arguments: Any, **options: Any) -> Any:
+        """Starts an execution and returns its output. Raises `ExecutionFailed`, or `TimeoutError` after `timeout`."""
+        return self._loop.run(lambda: self._async.start_and_wait(*arguments, **options))
 
     deploy = _blocking(Client.deploy)
     start = _starting(Client.start)

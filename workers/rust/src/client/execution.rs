@@ -147,16 +147,25 @@ impl Execution {
     pub async fn result<T: DeserializeOwned>(&self) -> Result<T, Error> {
         let request = &WaitExecutionRequest { execution_id: self.id.clone(), timeout_ms: Some(WAIT_MS), follow: false };
         loop {
-            let state: State = serde_json::from_slice(&rpc!(self.client, wait_execution, request.clone())?.state)?;
-            match state.status.as_str() {
-                "COMPLETED" => return self.output(state).await,
-                "FAILED" | "CANCELLED" | "TIMED_OUT" => {
-                    let StateError { code, message, details } = state.error.unwrap_or_default();
-                    let code = code.unwrap_or_else(|| state.status.clone());
-                    return Err(Error::Execution { status: state.status, code, message, details });
-                }
-                _ => tokio::time::sleep(POLL_PAUSE).await,
+            let state = rpc!(self.client, wait_execution, request.clone())?.state;
+            if let Some(output) = self.result_in(&state).await? {
+                return Ok(output);
             }
+            tokio::time::sleep(POLL_PAUSE).await;
+        }
+    }
+
+    /// The result in a state, or `None` if the execution is unfinished.
+    pub(super) async fn result_in<T: DeserializeOwned>(&self, state: &[u8]) -> Result<Option<T>, Error> {
+        let state: State = serde_json::from_slice(state)?;
+        match state.status.as_str() {
+            "COMPLETED" => self.output(state).await.map(Some),
+            "FAILED" | "CANCELLED" | "TIMED_OUT" => {
+                let StateError { code, message, details } = state.error.unwrap_or_default();
+                let code = code.unwrap_or_else(|| state.status.clone());
+                Err(Error::Execution { status: state.status, code, message, details })
+            }
+            _ => Ok(None),
         }
     }
 

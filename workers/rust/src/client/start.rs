@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use orbit_wire::api::{SignalExecutionRequest, SignalStart, StartExecutionRequest};
+use orbit_wire::api::{SignalExecutionRequest, SignalStart, StartExecutionRequest, StartExecutionResponse};
 use serde::{Serialize, de::DeserializeOwned};
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Request};
@@ -11,6 +11,9 @@ use uuid::Uuid;
 
 use super::{Client, Execution, SignalAndWait};
 use crate::{Error, json};
+
+/// The start is unconfirmed while it waits, so a longer wait is a request of its own.
+const FIRST_WAIT_MS: u64 = 2_000;
 
 /// A request to start an execution, from [`Client::start`].
 #[derive(Debug)]
@@ -73,6 +76,25 @@ impl Start {
         self
     }
 
+    /// Starts the execution and waits for its [result](Execution::result), in one request if it is short.
+    /// Dropping the future does not cancel the execution, so set an [`id`](Self::id) to find it again.
+    pub async fn result<T: DeserializeOwned>(self) -> Result<T, Error> {
+        let message = StartExecutionRequest { input: self.input?.into(), ..self.request };
+        let waiting = StartExecutionRequest { wait_ms: Some(FIRST_WAIT_MS), ..message.clone() };
+        let reply = match send(&self.client, self.metadata.clone(), waiting).await {
+            // A node refuses the whole request if the caller may not read.
+            Err(error) if error.code() == Some("FORBIDDEN") => send(&self.client, self.metadata, message).await?,
+            reply => reply?,
+        };
+        let execution = self.client.execution(reply.execution_id);
+        if let Some(state) = reply.state
+            && let Some(output) = execution.result_in(&state.state).await?
+        {
+            return Ok(output);
+        }
+        execution.result().await
+    }
+
     /// Sends a signal, and atomically starts the execution first if its [`id`](Self::id) does not exist.
     /// It cannot be combined with a delay. Nodes up to 0.8.0 ignore the priority and the fairness key.
     pub async fn signal(self, name: &str, payload: impl Serialize) -> Result<Execution, Error> {
@@ -109,6 +131,14 @@ impl Start {
     }
 }
 
+async fn send(
+    client: &Client,
+    metadata: MetadataMap,
+    message: StartExecutionRequest,
+) -> Result<StartExecutionResponse, Error> {
+    rpc!(client, start_execution, Request::from_parts(metadata, Extensions::new(), message))
+}
+
 impl IntoFuture for Start {
     type Output = Result<Execution, Error>;
     type IntoFuture = BoxFuture<'static, Self::Output>;
@@ -116,8 +146,7 @@ impl IntoFuture for Start {
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
             let message = StartExecutionRequest { input: self.input?.into(), ..self.request };
-            let request = Request::from_parts(self.metadata, Extensions::new(), message);
-            let reply = rpc!(self.client, start_execution, request)?;
+            let reply = send(&self.client, self.metadata, message).await?;
             Ok(Execution { created: reply.created, id: reply.execution_id, client: self.client })
         })
     }

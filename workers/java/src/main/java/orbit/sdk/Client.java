@@ -23,6 +23,8 @@ import orbit.api.v1.PayloadServiceGrpc;
 public final class Client implements AutoCloseable {
     static final Metadata.Key<String> TRACEPARENT = Endpoint.header("traceparent");
     static final long REQUEST_TIMEOUT_MS = 15_000;
+    /** The start is unconfirmed while it waits, so a longer wait is a request of its own. */
+    private static final long FIRST_WAIT_MS = 2_000;
 
     private final Failover nodes;
     private final List<Interceptor> interceptors = new CopyOnWriteArrayList<>();
@@ -93,6 +95,39 @@ public final class Client implements AutoCloseable {
         var response = call(OrbitServiceGrpc.getStartExecutionMethod(), request.build(), 0);
         // With a random id, only an earlier attempt of this request can have created the execution.
         return new Execution(this, response.getExecutionId(), response.getCreated() || !options.hasId());
+    }
+
+    /** Starts an execution with a random id, and waits for its output. */
+    public <T> T startAndWait(String workflow, Object input, Class<T> type) throws InterruptedException {
+        return startAndWait(workflow, input, type, new StartOptions());
+    }
+
+    /**
+     * {@link #start} and then {@link Execution#result}, in one request if the execution is short. An interrupt does not
+     * cancel the execution, so set an id to find it again.
+     */
+    public <T> T startAndWait(String workflow, Object input, Class<T> type, StartOptions options)
+            throws InterruptedException {
+        var request = options.newRequest().setWorkflow(workflow).setInput(Payloads.encode(codec, input));
+        var response = startWithWait(request);
+        Execution execution = execution(response.getExecutionId());
+        return response.hasState() && Execution.isFinished(response.getState())
+                ? execution.output(response.getState(), type)
+                : execution.result(type);
+    }
+
+    /** A node refuses the whole request if the caller may not read. The start is then sent without the wait. */
+    private Orbit.StartExecutionResponse startWithWait(Orbit.StartExecutionRequest.Builder request)
+            throws InterruptedException {
+        var method = OrbitServiceGrpc.getStartExecutionMethod();
+        try {
+            return call(method, request.setWaitMs(FIRST_WAIT_MS).build(), FIRST_WAIT_MS);
+        } catch (OrbitException e) {
+            if (!e.code().equals("FORBIDDEN")) {
+                throw e;
+            }
+            return call(method, request.clearWaitMs().build(), 0);
+        }
     }
 
     /** Sends a signal, and atomically starts the execution first if it does not exist. */

@@ -190,7 +190,14 @@ public final class Execution {
 
     /** Waits for the output of the last run. Throws {@link ExecutionFailedException} if it does not complete. */
     public <T> T result(Class<T> type) throws InterruptedException {
-        Orbit.ExecutionState end = awaitEnd();
+        return output(awaitEnd(), type);
+    }
+
+    static boolean isFinished(Orbit.ExecutionState state) {
+        return !UNFINISHED.contains(state.getSummary().getStatus());
+    }
+
+    <T> T output(Orbit.ExecutionState end, Class<T> type) throws InterruptedException {
         Map<?, ?> state = parse(end);
         if (!end.getSummary().getStatus().equals("COMPLETED")) {
             throw new ExecutionFailedException(id, end.getSummary().getStatus(), (Map<?, ?>) state.get("error"));
@@ -205,7 +212,7 @@ public final class Execution {
         var request = Orbit.WaitExecutionRequest.newBuilder().setExecutionId(id).setTimeoutMs(LONG_POLL_MS);
         while (true) {
             var state = client.call(OrbitServiceGrpc.getWaitExecutionMethod(), request.build(), LONG_POLL_MS);
-            if (!UNFINISHED.contains(state.getSummary().getStatus())) {
+            if (isFinished(state)) {
                 return state;
             }
             // A node that is shutting down responds immediately.
