@@ -15,23 +15,31 @@ RUN npm run build
 FROM ${RUST_IMAGE} AS skeleton
 WORKDIR /src
 COPY . .
-RUN sh node/packaging/skeleton /skeleton
+RUN sh node/packaging/skeleton /skeleton \
+    && cp --parents node/packaging/env.sh node/packaging/profile-guided scripts/* /skeleton
 
 FROM ${RUST_IMAGE} AS build
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends g++ libclang-dev make \
+    && apt-get install --yes --no-install-recommends g++ libclang-dev make python3 \
     && rm -rf /var/lib/apt/lists/*
 WORKDIR /src
-# Source edits leave the skeleton unchanged, so RocksDB and the other dependencies stay cached.
+ENV CARGO_TARGET_DIR=/src/target
+# PGO=0 builds without profile-guided optimisation. Each step has its own layer, so a failed build resumes there.
+ARG PGO=1
+# Source edits leave the skeleton unchanged, so RocksDB and the other dependencies of the first build stay cached.
 COPY --from=skeleton /skeleton/ ./
-RUN cargo build --locked --profile production --package orbit-node --bin orbit
+RUN if [ "$PGO" = 0 ]; then cargo build --locked --profile production --package orbit-node --bin orbit; \
+    else node/packaging/profile-guided instrument; fi
 COPY . .
 COPY --from=ui /ui/dist /bundle
 ENV ORBIT_BUNDLE_DIR=/bundle
 # COPY keeps modification times. Without touch, cargo would consider the compiled stubs current.
 RUN find . -path ./target -prune -o -name '*.rs' -exec touch {} + \
-    && cargo build --locked --profile production --package orbit-node --bin orbit \
-    && strip -o /orbit target/production/orbit
+    && if [ "$PGO" = 0 ]; then cargo build --locked --profile production --package orbit-node --bin orbit; \
+    else node/packaging/profile-guided instrument; fi
+RUN [ "$PGO" = 0 ] || node/packaging/profile-guided train
+RUN if [ "$PGO" = 0 ]; then binary=target/production/orbit; else binary="$(node/packaging/profile-guided)"; fi \
+    && strip -o /orbit "$binary"
 
 FROM ${GO_IMAGE} AS relay
 COPY workers/go /src/workers/go

@@ -62,10 +62,10 @@ long: ## run the long suite PART=name and write docs/runs/name.json; without PAR
 nightly: ## run the long suite PART=name with the seeds of the nightly run RUN=number
 	@ci/nightly "$(PART)" "$(RUN)"
 
-package: ## build a .deb, a tar archive and a symbol file; DIST=directory, PGO=1
+package: ## build a .deb, a tar archive and a symbol file; DIST=directory, PGO=0 skips the profile-guided optimisation
 	@scripts/package
 
-dist: ## build the packages, the Helm chart, the five SDKs and the relay, with checksums; DIST=directory, ONLY="chart go …"
+dist: ## build the packages, the Helm chart, the five SDKs and the relay, with checksums; DIST=directory, ONLY="chart go …", PGO=0
 	@scripts/dist $(ONLY)
 
 version: ## check that the node, the chart, the SDKs and the docs have one version; TO=1.2.3 sets it

@@ -12,7 +12,7 @@ jobs:
   build:
     needs: test
     runs-on: ubuntu-24.04
-    timeout-minutes: 150
+    timeout-minutes: 360
     container: rust:1.95.0-bookworm
     env:
       CARGO_TARGET_DIR: /tmp/target
