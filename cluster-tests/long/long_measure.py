@@ -19,13 +19,15 @@ SMALL = ("--chain=3", "--payload-bytes=32")
 TIMEOUT_S = 3_600
 
 
-def set_up(parser: argparse.ArgumentParser, steps: Collection[str]) -> argparse.Namespace:
+def set_up(
+    parser: argparse.ArgumentParser, steps: Collection[str], on_request: Collection[str] = ()
+) -> argparse.Namespace:
     """Parses the command line, and keeps the caller's settings away from the measured servers."""
     parser.add_argument("--orbit", type=Path, required=True)
     parser.add_argument("--figures", type=Path, required=True)
     parser.add_argument("--scale", type=float, required=True)
     parser.add_argument("--rounds", type=int, required=True)
-    parser.add_argument("steps", nargs="*", default=list(steps))
+    parser.add_argument("steps", nargs="*", default=[step for step in steps if step not in on_request])
     options = parser.parse_args()
     if not 0 < options.scale <= 10 or options.rounds < 1 or set(options.steps) - set(steps):
         parser.error(f"use a scale above 0 and up to 10, at least one round, and steps from: {' '.join(steps)}")

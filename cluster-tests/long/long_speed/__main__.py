@@ -18,7 +18,7 @@ def main() -> None:
     parser.add_argument("--baseline", type=Path)
     parser.add_argument("--baseline-name")
     parser.add_argument("--no-targets", action="store_true")
-    options = set_up(parser, STEPS)
+    options = set_up(parser, STEPS, on_request=["untrained"])
     both = Comparison(options.baseline, options.orbit, options.scale, options.rounds)
     figures: Figures = {}
     if options.baseline:

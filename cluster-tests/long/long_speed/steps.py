@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from statistics import mean
+from statistics import mean, median
 from typing import TypeVar
 
 from long_measure import SMALL, bench, period, sandbox
@@ -14,6 +14,7 @@ from orbit_nodes.measured import Figures, Run
 from .growth import collect_signals, finish_loop
 from .rows import Row, Target
 from .store import bench_node, overview_cpu_s, refresh_overview, retention_delays_s, start_node
+from .untrained import process_orders
 
 T = TypeVar("T")
 
@@ -163,6 +164,15 @@ def retention(both: Comparison) -> Iterator[Row]:
     yield Row("retention: longest delay in each half, s", halves, ("current", "<=", 10))
 
 
+def untrained(both: Comparison) -> Iterator[Row]:
+    """The callers are Python threads on the same cores, so the target applies to the node's CPU time."""
+    rounds = [both.each(process_orders) for _ in range(both.rounds)]
+    binaries = list(zip(*rounds, strict=True))
+    yield Row("untrained: orders/s", [median(one.per_s for one in runs) for runs in binaries])
+    rates = [median(one.per_cpu_s for one in runs) for runs in binaries]
+    yield Row("untrained: orders per CPU second", rates, ("ratio", ">=", 1.15))
+
+
 LOADS = throughput, cluster, latency, small, large, signals, repeat, storm, schedules
 WITH_OWN_BASELINE = million, retention
-STEPS = {step.__name__: step for step in (*LOADS, task, idle, overview, *WITH_OWN_BASELINE)}
+STEPS = {step.__name__: step for step in (*LOADS, task, idle, overview, *WITH_OWN_BASELINE, untrained)}
