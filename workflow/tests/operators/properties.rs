@@ -244,11 +244,13 @@ impl<'o> Judge<'o> {
             is_corrected && call.position > action.position && same.all(|it| it.position > action.position)
         };
         let follows_input = |it: &Payment<'_>| !["signal-", "fee"].iter().any(|other| it.reference.starts_with(other));
-        // An account may pay late for a transfer that was sent before the correction.
+        // An account also pays for a transfer that was sent before the correction, or by a repeated start.
+        let (earlier, later) = self.seen.timeline.split_at(action.position);
+        let restart = later.iter().position(|it| it.execution_id == "x" && it.line == "WorkflowCreated run=1");
+        let uncorrected = earlier.iter().chain(&later[restart.unwrap_or(later.len())..]);
         let is_owed = |it: &Payment<'_>| {
             let transfer = it.reference.split('/').next().filter(|first| first.starts_with("transfer-"));
-            let mut earlier = self.seen.timeline[..action.position].iter();
-            transfer.is_some_and(|transfer| earlier.any(|event| event.values.contains(transfer)))
+            transfer.is_some_and(|transfer| uncorrected.clone().any(|event| event.values.contains(transfer)))
         };
         let mut payments =
             self.bank.payments.values().filter(|it| is_new(it.call) && follows_input(it) && !is_owed(it));
