@@ -261,7 +261,7 @@ for (const [kind, operation] of Object.entries({
   test(`a late ${kind} that has run does not run again with a new name, input and position`, async () => {
     const code = (name, cents, was) => (_, ctx) =>
       ctx.now().then(() => operation(ctx, name, cents, { ...late, was }).then(() => ctx.now()));
-    const records = (await record(code("fee", 1))).filter(({ step }) => parentOf(step) === "main");
+    const records = await record(code("fee", 1));
     const { failure, entries } = await replay(code("surcharge", 2), records);
     assert.deepEqual([failure?.errorCode, entries], ["FUNCTION_DIVERGED", []]);
     assert.match(failure.errorMessage, /main.surcharge@1 .* does not request main.fee@1/);
