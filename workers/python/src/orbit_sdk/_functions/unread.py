@@ -52,7 +52,8 @@ class UnreadResults:
                 self.give_back_in(inner, only_waits=only_waits)
 
     def take(self, scope: Scope) -> list[Request]:
-        return list(filter(_is_unread, self._requests.pop(scope, {}).values()))
+        """In history order, because a replay receives results in the order of their requests."""
+        return sorted(filter(_is_unread, self._requests.pop(scope, {}).values()), key=lambda it: it.revocable_seq)
 
     def _give_back_cancelled(self, request: Request, task: Task) -> bool:
         """False if a replay, in which the cancel finds an open step, could behave differently."""
