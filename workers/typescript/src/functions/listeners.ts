@@ -1,12 +1,13 @@
 // Delays a return or `continueAsNew` until the background code has handled the signals that it has received.
 //
 // A step handles a signal if that signal, or the result of a step that handles it, has led to it. While such a step is
-// open, the block is ending: its code goes on, but gets no further signal.
+// open, the block is ending: its code goes on, but gets no further signal. Code still handles its signal after it has
+// waited for a lock or another promise, whatever has released it.
 import { scope } from "../scope.js";
 import { blocksAround, namePath } from "./finished-blocks.js";
-import { BLOCKS, isOwnStep, specOf } from "./journal.js";
+import { BLOCKS, isOwnStep, nameOf, specOf } from "./journal.js";
 import { isAbandoned } from "./losers.js";
-import { runningStrand, type Strand } from "./promise-graph.js";
+import { resumedCause, runningStrand, type Strand } from "./promise-graph.js";
 import { iterationOf, type StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import type { Step } from "./step.js";
@@ -31,8 +32,25 @@ export class Handling {
     readonly task: Strand | undefined,
     readonly turn: number,
     /** The handling that has led to the wait. */
-    readonly previous?: Handling,
+    readonly previous?: Cause,
   ) {}
+
+  /** Code that another signal has woken does not poll. */
+  renew(): void {
+    this.#isPolling = false;
+    this.#steps = 0;
+    this.#sleeps.clear();
+  }
+
+  /** True if `earlier` has led to its wait. For a listener's code, only waits of such code count. */
+  follows(earlier: Cause): boolean {
+    let it: Cause | undefined = { handling: this, isOfListener: true };
+    while (it && it.handling.turn > earlier.handling.turn) {
+      it = it.handling.previous;
+      if (earlier.isOfListener && !it?.isOfListener) return false;
+    }
+    return it?.handling === earlier.handling;
+  }
 
   /** Call it with the result of the step, when it is known whether a sleep is only a time limit. */
   add(step: Step): void {
@@ -53,6 +71,13 @@ export class Handling {
   }
 }
 
+/** The signal that a piece of code handles. */
+export interface Cause {
+  handling: Handling;
+  /** The code is the listener that has received the signal, or was started by it. */
+  isOfListener: boolean;
+}
+
 interface Ending {
   /** Sends the end. Returns false if it needs further turns. */
   finish: () => boolean;
@@ -62,7 +87,10 @@ interface Ending {
 }
 
 export class Listeners {
-  #current?: Handling;
+  /** The handling of the newest result. */
+  #delivered?: Handling;
+  /** The blocks in which a listener has received a signal. */
+  readonly #listened = new WeakSet<Step>();
   readonly #endings = new Map<Step, Ending>();
   /** The name paths of the blocks that have waits. A replay does not enter the finished ones. */
   readonly #waitingBlocks = new Set<string>();
@@ -74,20 +102,41 @@ export class Listeners {
     for (const record of records) if (specOf(record).kind === "await") this.#noteWait(record.step);
   }
 
+  /** Code takes over the handling of the result that wakes it, unless it is in the middle of another. */
+  current(): Cause | undefined {
+    const own = resumedCause();
+    const handling = this.#delivered;
+    if (!handling || handling === own?.handling) return own;
+    if (own?.isOfListener && handling.follows(own)) return { handling, isOfListener: true };
+    const isSignal = handling.turn === this.replay.turn;
+    if (own?.isOfListener && isSignal) own.handling.renew();
+    if (own && (own.isOfListener || !(isSignal || handling.follows(own)))) return own;
+    const { task } = handling;
+    return { handling, isOfListener: !!task && !task.isMain && !!runningStrand()?.descendsFrom(task) };
+  }
+
   onRequest(step: Step): void {
-    step.handling = this.#current;
+    const cause = this.current();
+    step.handling = cause?.handling;
+    step.isOfListener = !!cause?.isOfListener;
     step.strand = runningStrand();
     if (step.spec.kind === "await") this.#noteWait(step.key);
+    const block = step.parent!;
+    if (this.#endings.has(block) && step.isNew && !step.isPast && !this.#isInBackground(step, block)) {
+      this.replay.looseEnds.onIgnoredRequest(nameOf(step.key), () => step.spec.kind);
+    }
   }
 
   onDelivery(step: Step, { error }: StepRecord): void {
-    this.#current = step.handling;
+    this.#delivered = step.handling;
     if (step.spec.kind !== "await") step.handling?.add(step);
     if (error || iterationOf(step.key)) return;
     // A block that begins in an ending one gets no signal.
     const isSignal = this.#hasWaits(step) && this.#around(step).every(({ turn }) => step.turn <= turn);
     if (isSignal || step.spec.kind === "await") {
-      this.#current = new Handling(step.key, step.parent!, taskOf(step), this.replay.turn, step.handling);
+      const cause = step.handling && { handling: step.handling, isOfListener: step.isOfListener };
+      this.#delivered = new Handling(step.key, step.parent!, taskOf(step), this.replay.turn, cause);
+      if (!taskOf(step)?.isMain) this.#listened.add(step.parent!);
     }
   }
 
@@ -101,15 +150,17 @@ export class Listeners {
   end(block: Step, finish: () => boolean): void {
     if (this.#endings.has(block)) return;
     const store = scope.getStore() ?? {};
-    this.#endings.set(block, { finish: () => scope.run(store, finish), turn: this.replay.turn, cause: this.#current });
+    const cause = this.current()?.handling;
+    this.#endings.set(block, { finish: () => scope.run(store, finish), turn: this.replay.turn, cause });
     this.replay.looseEnds.onReturn(block);
-    this.#endIfIdle(block);
+    // A listener may still act in this turn, for example because the end has released a lock.
+    if (!this.#listened.has(block)) this.#endIfIdle(block);
   }
 
   /** The keys of the waits whose signals have led to the end of the block. */
   causesOfEnd(block: Step): Set<string> {
     const keys = new Set<string>();
-    for (let it = this.#endings.get(block)?.cause; it; it = it.previous) keys.add(it.wait);
+    for (let it = this.#endings.get(block)?.cause; it; it = it.previous?.handling) keys.add(it.wait);
     return keys;
   }
 
@@ -151,10 +202,11 @@ export class Listeners {
     const { handling } = step;
     if (!handling || !handling.block.chain().includes(ending)) return false;
     let passed = this.#endings.get(ending)?.cause;
-    while (passed && passed.turn > handling.turn) passed = passed.previous;
+    while (passed && passed.turn > handling.turn) passed = passed.previous?.handling;
     if (passed !== handling) return true;
     const { task } = handling;
-    return !!task && !(task.isMain && handling.block === ending) && step.chain().some((it) => taskOf(it) === task);
+    if (!task || (task.isMain && handling.block === ending)) return false;
+    return step.isOfListener || step.chain().some((it) => taskOf(it) === task);
   }
 
   #noteWait(key: string): void {
@@ -171,7 +223,7 @@ export class Listeners {
 }
 
 /** The outermost function that waits for the step. */
-function taskOf(step: Step): Strand | undefined {
+export function taskOf(step: Step): Strand | undefined {
   return step.strand?.lineage().at(-1);
 }
 

@@ -4,6 +4,7 @@
 // wrapper whose parent is the promise of the async function. The caller of a function is not reported. It is taken to
 // be the function that has begun just before without awaiting, or else the one that the current job continues.
 import { promiseHooks } from "node:v8";
+import type { Cause } from "./listeners.js";
 
 export class Strand {
   /** The number of `await`s and callbacks that need its outcome. */
@@ -16,6 +17,8 @@ export class Strand {
   callback?: unknown;
   /** It runs the body of a block. */
   isMain = false;
+  /** The signal that the code handled when it created this promise. */
+  cause?: Cause;
 
   constructor(
     public parent?: Strand,
@@ -40,6 +43,11 @@ export class Strand {
     return strands;
   }
 
+  /** True if `other` is this function, or has called or started it. */
+  descendsFrom(other: Strand, depth = MAX_CHAIN): boolean {
+    return this === other || (depth > 0 && !!this.caller?.descendsFrom(other, depth - 1));
+  }
+
   /** The function that a job of this promise continues. */
   get continued(): Strand | undefined {
     const [root, child] = [...this.#chain()].reverse();
@@ -61,11 +69,15 @@ let fresh: Strand | undefined;
 let continued: Strand | undefined;
 /** The newest function that has neither awaited nor returned. */
 let begun: Strand | undefined;
+/** The cause of the current job's promise. */
+let resumed: Cause | undefined;
+let currentCause: (() => Cause | undefined) | undefined;
 
 const hooks = {
   init(promise: Promise<unknown>, parent?: Promise<unknown>): void {
     const strand = parent ? new Strand(strandOf(parent)) : new Strand(undefined, runningStrand());
     if (strand.parent) strand.parent.uses++;
+    strand.cause = currentCause?.();
     strands.set(promise, strand);
     begun = parent ? undefined : strand;
     fresh = undefined;
@@ -73,6 +85,7 @@ const hooks = {
   before(promise: Promise<unknown>): void {
     fresh = strands.get(promise);
     continued = fresh?.continued;
+    resumed = fresh?.cause;
     begun = undefined;
   },
   settled(promise: Promise<unknown>): void {
@@ -80,13 +93,19 @@ const hooks = {
   },
 };
 
-export function followPromises(): void {
+export function followPromises(cause: () => Cause | undefined): void {
+  currentCause = cause;
   stopHooks ??= promiseHooks.createHook(hooks) as () => void;
 }
 
 export function stopFollowingPromises(): void {
   stopHooks?.();
-  stopHooks = fresh = continued = begun = undefined;
+  stopHooks = fresh = continued = begun = resumed = currentCause = undefined;
+}
+
+/** The signal that the running code handled before it waited. */
+export function resumedCause(): Cause | undefined {
+  return resumed;
 }
 
 export function strandOf(promise: object): Strand {

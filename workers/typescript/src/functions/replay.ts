@@ -147,7 +147,7 @@ export class Replay {
     if (this.lookahead?.current) return this.lookahead.beginTurn();
     if (this.carryOver.trial) return this.carryOver.trial.beginTurn();
     followRejectionListeners();
-    if (this.#hasSignals) followPromises();
+    if (this.#hasSignals) followPromises(() => this.listeners.current());
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
     if (this.turn++ === 0) return this.enter(this.root, () => this.#main());

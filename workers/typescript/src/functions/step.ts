@@ -67,6 +67,8 @@ export class Step {
   isAwaited = true;
   /** The signal that has led to it. */
   handling?: Handling;
+  /** The listener of that signal has requested it, or code that the listener has started. */
+  isOfListener = false;
   /** The function that has requested it, and later the one that awaits it. */
   strand?: Strand;
   /** For a wait: the beginnings of the calling JavaScript functions, nearest first. */

@@ -33,7 +33,7 @@ def finish(replay: Replay, scope: Scope, entry: Callable[[], pb.FunctionEntry | 
     """Ends the scope as soon as its listeners are idle. Without `is_now`, that is not before the code is blocked."""
     if replay.listeners.begin_end(scope, entry):
         check_awaited(replay, scope)
-        if is_now:
+        if is_now and not replay.listeners.is_about_to_act(scope):
             replay.listeners.end_if_idle(scope)
 
 

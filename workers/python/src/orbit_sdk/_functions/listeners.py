@@ -1,7 +1,8 @@
 """Delays a return or `continue_as_new` until the background code has handled the signals that it has received.
 
 A step *handles* a signal if that signal, or the result of a step that handles it, has led to it. While such a step is
-open, the scope is *ending*: its code goes on, but gets no further signal.
+open, the scope is *ending*: its code goes on, but gets no further signal. A task still handles its signal after it has
+waited for a lock, a queue or an event, whatever has released it.
 """
 
 from collections import Counter
@@ -12,7 +13,7 @@ from typing import TYPE_CHECKING
 
 from .. import _json
 from .._gen import worker_pb2 as pb
-from .background import log
+from .background import WORK, log
 from .loop import Scope, Task, current_task
 from .losers import loser_around
 from .names import blocks_around, is_internal, name_path
@@ -41,6 +42,22 @@ class Handling:
     sleeps: Counter[str] = field(default_factory=Counter)
     is_polling: bool = False
 
+    def is_owned_by(self, task: Task | None) -> bool:
+        """True for the listener that has received the signal, and for the tasks that it has started."""
+        return bool(task and self.task and not self.task.is_main and self.task in task.lineage())
+
+    def follows(self, earlier: "Handling", *, in_listener: bool) -> bool:
+        """True if `earlier` has led to its wait. With `in_listener`, only the tasks of the listener count."""
+        it = self
+        while it.turn > earlier.turn and it.previous and (not in_listener or it.previous.is_owned_by(it.task)):
+            it = it.previous
+        return it is earlier
+
+    def renew(self) -> None:
+        """Code that another signal has woken does not poll."""
+        self.steps, self.is_polling = 0, False
+        self.sleeps.clear()
+
     def add(self, request: Request) -> None:
         self.steps += 1
         self.is_polling |= self.steps > MAX_STEPS
@@ -65,7 +82,9 @@ class Ending:
 class Listeners:
     def __init__(self, replay: "Replay") -> None:
         self._replay = replay
-        self._current: Handling | None = None
+        # The handling of the newest result, and whether that result is its signal.
+        self._delivered: Handling | None = None
+        self._is_signal = False
         self._endings: dict[Scope, Ending] = {}
         # The name paths of the blocks that have waits. A replay does not enter the finished ones.
         self._waiting_blocks: set[str] = set()
@@ -83,17 +102,35 @@ class Listeners:
         request.handling = self._current
         if request.kind == "await":
             self._note_wait(request.key)
-        elif self._current:
-            self._current.add(request)
+        elif request.handling:
+            request.handling.add(request)
 
     def note_delivery(self, request: Request, result: pb.FunctionStep) -> None:
-        self._current = request.handling
+        self._delivered, self._is_signal = request.handling, False
         if result.HasField("error_code") or request.kind == "iteration":
             return
         # A block that begins in an ending scope gets no signal.
         is_signal = self._has_waits(request) and all(request.turn <= it.turn for it in self._around(request.scope))
         if is_signal or request.kind == "await":
-            self._current = Handling(request.scope, request.task, self._replay.turn + 1, request.handling)
+            self._delivered = Handling(request.scope, request.task, self._replay.turn + 1, request.handling)
+            self._is_signal = True
+            self._replay.loop.on_resume = self._note_resume
+
+    def _note_resume(self, task: Task) -> None:
+        """A task takes over the handling of the result that wakes it, unless it is in the middle of another."""
+        own, new = task.handling, self._delivered
+        if new is None or new is own:
+            return
+        is_owner = own is not None and own.is_owned_by(task)
+        if own is None or (self._is_signal and not is_owner) or new.follows(own, in_listener=is_owner):
+            task.handling = new
+        elif self._is_signal:
+            own.renew()
+
+    @property
+    def _current(self) -> Handling | None:
+        task = current_task() if self._replay.loop.is_running() else None
+        return task.handling if task else self._delivered
 
     def is_ending(self, scope: Scope) -> bool:
         return bool(self._around(scope))
@@ -101,6 +138,19 @@ class Listeners:
     def has_ended(self, scope: Scope) -> bool:
         """True if the running task has ended its scope, which still waits for a listener."""
         return scope in self._endings and self._endings[scope].task is current_task()
+
+    def is_too_late(self, request: Request) -> bool:
+        """True for new work that begins just after the end of its scope, and handles no signal."""
+        scope = request.scope
+        if scope not in self._endings or self._endings[scope].turn != self._replay.turn or scope.is_finished:
+            return False
+        is_new_work = (request.kind in WORK or request.enter) and request.key not in self._replay.journal.unrequested
+        return bool(is_new_work) and not self._is_in_background(self._current, request.lineage(), scope)
+
+    def is_about_to_act(self, ending: Scope) -> bool:
+        """True if a task that handles a signal can continue, for example because the end has released a lock."""
+        ready = (task for task in self._replay.loop.ready_tasks() if not task.cancelling())
+        return any(self._is_in_background(task.handling, task.lineage(), ending) for task in ready)
 
     def begin_end(self, scope: Scope, entry: Callable[[], pb.FunctionEntry | None]) -> bool:
         """False if the scope has an end already."""
@@ -135,25 +185,24 @@ class Listeners:
         is_unstarted = request.inner and not request.inner.is_closed and request.inner.tasks
         if self._has_waits(request) and not is_unstarted:
             return True
-        return self._is_in_background(request, ending) and not _is_polling(request)
+        return self._is_in_background(request.handling, request.lineage(), ending) and not _is_polling(request)
 
     def _report_polls(self, scope: Scope) -> None:
         replay = self._replay
         for request in () if replay.is_trial or scope.is_finished else (replay.open[key] for key in scope.open_steps):
-            if _is_polling(request) and self._is_in_background(request, scope):
+            if _is_polling(request) and self._is_in_background(request.handling, request.lineage(), scope):
                 message = "%s of execution %s counts as an endless poll, so %s stops it"
                 log.warning(message, request, replay.task.execution_id, scope.key)
 
-    def _is_in_background(self, request: Request, ending: Scope) -> bool:
-        """True if the step handles a signal that the ending code has not waited for itself."""
-        handling = request.handling
+    def _is_in_background(self, handling: Handling | None, lineage: Iterable[Task], ending: Scope) -> bool:
+        """True if a task handles a signal that the ending code has not waited for itself."""
         end = self._endings[ending]
         if not handling or ending not in handling.scope.chain() or handling.task is end.task:
             return False
         passed = end.cause
         while passed and passed.turn > handling.turn:
             passed = passed.previous
-        return passed is not handling or any(it is handling.task for it in request.lineage())
+        return passed is not handling or any(it is handling.task for it in lineage)
 
     def _has_waits(self, request: Request) -> bool:
         return bool(request.enter) and name_path(request.key) in self._waiting_blocks

@@ -12,6 +12,9 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from .captured import Snapshot
 
+if TYPE_CHECKING:
+    from .listeners import Handling
+
 log = logging.getLogger("orbit_sdk")
 
 # Cancelled code can wait again in each `finally`.
@@ -82,6 +85,8 @@ class Task(asyncio.Task[Any]):
         self.identity, self.scope = identity, scope
         self._orbit_loop: Loop = options["loop"]
         self.parent = current_task() if options["loop"].is_running() else None
+        # The signal that it handles.
+        self.handling: Handling | None = self.parent.handling if self.parent else None
         # True if it runs the body of its scope.
         self.is_main = scope.counts["task()"] == 1
         # The callbacks of the `gather` calls that have it.
@@ -106,6 +111,13 @@ class Task(asyncio.Task[Any]):
 
     def __hash__(self) -> int:
         return self._hash
+
+    def lineage(self) -> Iterator["Task"]:
+        """This task, and those that have led to it."""
+        task: Task | None = self
+        while task:
+            yield task
+            task = task.parent
 
     @property
     def has_finished(self) -> bool:
@@ -198,6 +210,11 @@ def _is_called_by_combinator() -> bool:
     return sys._getframe(2).f_globals.get("__name__") == "asyncio.tasks"
 
 
+def _task_of(handle: Any) -> Task | None:
+    task = getattr(handle._callback, "__self__", None)
+    return task if isinstance(task, Task) else None
+
+
 def current_task() -> Task | None:
     task = asyncio.current_task()
     return task if isinstance(task, Task) else None
@@ -232,6 +249,11 @@ class Loop(EventLoop):  # type: ignore[misc]
         # True once a task has lost an `asyncio.wait`, or a `gather` has failed.
         self.has_losers = False
         self.is_silent = False
+        # Called before a task begins or continues.
+        self.on_resume: Callable[[Task], None] | None = None
+
+    def ready_tasks(self) -> Iterator[Task]:
+        return (task for handle in self._ready if (task := _task_of(handle)) is not None)
 
     def run_until_blocked(self) -> None:
         outer = asyncio._get_running_loop()
@@ -247,6 +269,8 @@ class Loop(EventLoop):  # type: ignore[misc]
     def _run_ready(self) -> None:
         while self._ready:
             if not (handle := self._ready.popleft()).cancelled():
+                if self.on_resume and (task := _task_of(handle)) is not None:
+                    self.on_resume(task)
                 handle._run()
 
     def _cancel_tasks(self, scope: Scope) -> None:

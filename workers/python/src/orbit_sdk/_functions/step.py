@@ -112,10 +112,7 @@ class Request:
 
     def lineage(self) -> Iterator[Task]:
         """Its task, and those that have led to that."""
-        task = self.task
-        while task:
-            yield task
-            task = task.parent
+        return self.task.lineage() if self.task else iter(())
 
     @property
     def kind(self) -> str:

@@ -38,7 +38,8 @@ def wait_for(replay: "Replay", request: Request) -> Generator[Any, Any, Any]:
 
 def start(replay: "Replay", request: Request) -> None:
     scope = replay.current_scope()
-    if (scope.has_returned and scope.is_closed) or replay.listeners.has_ended(scope):
+    listeners = replay.listeners
+    if (scope.has_returned and scope.is_closed) or listeners.has_ended(scope) or listeners.is_too_late(request):
         background.check_too_late(replay, request)
     elif not scope.is_closed and not replay.failure:
         replay.start(request)
