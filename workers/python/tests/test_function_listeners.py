@@ -69,6 +69,25 @@ async def test_end_waits_for_a_busy_listener(app, either, listen, end):
     assert app.bank.calls == [5, -5]
 
 
+async def test_end_waits_for_a_handler_that_is_woken_between_its_steps(app):
+    async def code(_, ctx):
+        async def listen():
+            cents = await ctx.wait_for_signal("add", B)
+            await ctx.now()
+            await stopped.wait()
+            await transfer(ctx, app.bank, cents)
+
+        stopped = asyncio.Event()
+        asyncio.create_task(listen())
+        await ctx.wait_for_signal("stop", A)
+        await settle(ctx)
+        await ctx.wait_for_signal("close", CLOSE)
+        stopped.set()
+
+    await resume_after(app, code, [("b", 5), ("a", 0), ("close", 0)], "main.stop@1")
+    assert app.bank.calls == [5, -5]
+
+
 async def test_end_waits_for_the_listener_that_has_caused_it(app):
     async def code(_, ctx):
         async def listen():
@@ -136,13 +155,185 @@ async def test_signal_that_only_sets_a_variable_reaches_the_next_run_once(app, e
             return [*earlier, await next_signal(ctx, B)]
         seen = []
         asyncio.create_task(listen())
+        await ctx.now()
+        if seen:
+            return "too early"
         await ctx.wait_for_signal("stop", A)
         ctx.continue_as_new(seen if carries else [])
 
-    await park(app, code)
+    await app.run_until("main.stop@1", code, A, B)
     await send(app, b=1, a=0)
     await send(app, b=2)
     assert await app.resume(code, A, B, worker=either) == ([1, 2] if carries else [1])
+
+
+def on(ctx, signal, handle):
+    async def listen():
+        while True:
+            handle(await ctx.wait_for_signal(f"on_{signal.name}", signal))
+
+    asyncio.create_task(listen())
+
+
+async def settle(ctx):
+    """Gives the listeners the time to receive the buffered signals."""
+    await ctx.sleep("settle", 0.3)
+
+
+async def resume_after(app, code, signals, step="main.close@1"):
+    await app.run_until(step, code, A, B, CLOSE)
+    for name, payload in signals:
+        await app.execution.signal(name, payload)
+    return await app.resume(code, A, B, CLOSE)
+
+
+@pytest.mark.parametrize("signals", ["a5 b7", "b5 a7", "a5 b1", "b5 a1", "a1 b7", "a5 a1"])
+@pytest.mark.parametrize("end", ["timer", "signal"])
+async def test_overwritten_signal_does_not_reach_the_next_run(app, signals, end):
+    async def code(earlier, ctx):
+        def change(amount):
+            amounts.append(amount)
+            if len(amounts) == 3:
+                changed.set()
+
+        amounts, changed = [earlier or 1], asyncio.Event()
+        on(ctx, A, change)
+        on(ctx, B, change)
+        if ctx.run == 2:
+            await settle(ctx)
+            return amounts
+        await ctx.now()
+        await ctx.step("charge", app.bank.charge, amounts[-1])
+        close = asyncio.create_task(ctx.wait_for_signal("close", CLOSE))
+        if end == "timer":
+            await close
+            await settle(ctx)
+        else:
+            await changed.wait()
+        ctx.continue_as_new(amounts[-1])
+
+    sent = [(it[0], int(it[1])) for it in signals.split()]
+    assert await resume_after(app, code, [*sent, ("close", 0)]) == [sent[-1][1]]
+
+
+@pytest.mark.parametrize("is_alarming", [lambda beats: not beats, lambda beats: len(beats) > 3])
+async def test_signal_that_the_code_has_counted_does_not_reach_the_next_run(app, is_alarming):
+    async def code(_, ctx):
+        beats = []
+        on(ctx, B, beats.append)
+        if ctx.run == 1:
+            await ctx.wait_for_signal("close", CLOSE)
+        await settle(ctx)
+        if ctx.run == 2:
+            return beats
+        if is_alarming(beats):
+            await ctx.step("alarm", app.bank.charge, 1)
+        ctx.continue_as_new(None)
+
+    assert await resume_after(app, code, [("b", 1), ("b", 2), ("b", 3), ("close", 0)]) == []
+
+
+async def test_signal_that_a_closure_has_missed_reaches_the_next_run(app):
+    async def code(_, ctx):
+        async def flush():
+            await app.execution.signal("b", 1)
+
+        items = []
+        on(ctx, B, items.append)
+        if ctx.run == 2:
+            await settle(ctx)
+            return items
+        await ctx.wait_for_signal("close", CLOSE)
+        await ctx.step("flush", flush)
+        ctx.continue_as_new(None)
+
+    assert await resume_after(app, code, [("close", 0)]) == [1]
+
+
+async def test_signal_that_waits_for_the_lock_of_a_poll_reaches_the_next_run(app):
+    async def code(_, ctx):
+        async def check(_):
+            await asyncio.sleep(60)
+
+        async def poll():
+            async with lock:
+                await ctx.sleep("pause", 0.001)
+                await ctx.step("check", check, 0)
+
+        async def listen():
+            cents = await ctx.wait_for_signal("add", B)
+            async with lock:
+                await transfer(ctx, app.bank, cents)
+
+        if ctx.run == 2:
+            return await next_signal(ctx, B)
+        lock = asyncio.Lock()
+        asyncio.create_task(poll())
+        asyncio.create_task(listen())
+        await ctx.wait_for_signal("stop", A)
+        ctx.continue_as_new(None)
+
+    async with app.serve(code, A, B):
+        app.execution = await app.start()
+        await event(app.execution, "StepAdded", "main.check@1")
+        await send(app, b=5, a=0)
+        assert await app.execution.result() == 5
+
+
+@pytest.mark.parametrize("end", ["return", "continue"])
+@pytest.mark.parametrize("moment", ["at once", "after a step", "after its own signal", "woken by the listener"])
+async def test_end_waits_for_handlers_that_have_waited_for_a_lock(app, either, end, moment):
+    async def code(_, ctx):
+        async def handle(cents):
+            await opened.wait()
+            async with lock:
+                await transfer(ctx, app.bank, cents)
+
+        def spawn(cents):
+            tasks.append(asyncio.create_task(handle(cents)))
+            if len(tasks) == 2:
+                busy.set()
+
+        if ctx.run == 2:
+            return
+        lock, opened, busy, tasks = asyncio.Lock(), asyncio.Event(), asyncio.Event(), []
+        async with lock:
+            on(ctx, B, spawn)
+            on(ctx, A, lambda _: opened.set())
+            close = asyncio.create_task(ctx.wait_for_signal("close", CLOSE))
+            await (busy.wait() if moment == "woken by the listener" else settle_after(close))
+            if moment == "after its own signal":
+                await ctx.wait_for_signal("again", CLOSE)
+        if moment == "after a step":
+            await ctx.now()
+        if end == "continue":
+            ctx.continue_as_new(None)
+
+    async def settle_after(close):
+        await close
+        await asyncio.sleep(0.3)
+
+    await app.run_until("main.close@1", code, A, B, CLOSE)
+    await send(app, b=5, a=0, close=0)
+    await send(app, b=6, close=0)
+    await app.resume(code, A, B, CLOSE, worker=either)
+    assert app.bank.calls == [5, -5, 6, -6]
+
+
+@pytest.mark.parametrize("is_busy", [False, True])
+async def test_task_that_begins_at_the_end_is_refused_beside_a_listener(app, is_busy):
+    async def code(_, ctx):
+        if ctx.run == 2:
+            return
+        on(ctx, B, lambda cents: is_busy and asyncio.create_task(ctx.sleep("pause", 0.2)))
+        await ctx.wait_for_signal("stop", A)
+        asyncio.create_task(transfer(ctx, app.bank, 5))
+        ctx.continue_as_new(None)
+
+    await park(app, code)
+    await send(app, b=5, a=0)
+    async with app.serve(code, A, B):
+        assert "is not awaited" in (await event(app.execution, "StepSuspended"))["error"]["message"]
 
 
 async def doubled(ctx):

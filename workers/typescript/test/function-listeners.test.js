@@ -1,18 +1,19 @@
 // Signals that background code has taken when its function ends, or after it has lost a race.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { signalRef } from "../dist/src/index.js";
+import { signalRef, taskRef } from "../dist/src/index.js";
 import { Bank, eventOf, sharedNode } from "./function-support.js";
 import { serve, version } from "./support.js";
 
 const node = sharedNode();
-const uses = ["go", "add"].map((name) => signalRef(name));
-const [go, add] = uses;
+const [go, add, close] = ["go", "add", "close"].map((name) => signalRef(name));
+const unserved = taskRef("unserved", { version });
+const uses = [go, add, close, unserved];
 const LIMIT = { timeout: 8_000 };
 let count = 0;
 
 /** Runs the code until it adds `step`, sends the signals without a worker, and resumes with a replay at each wait. */
-async function resume(t, code, step, signals) {
+async function resume(t, code, step, signals, outcome = (execution) => execution.result()) {
   const bank = new Bank();
   const name = `listeners${count++}`;
   const define = (worker) => worker.function(name, { version, uses }, (input, ctx) => code(ctx, bank, input));
@@ -24,7 +25,7 @@ async function resume(t, code, step, signals) {
   const second = node.worker({ maxIdleFunctions: 0 });
   define(second);
   serve(t, second);
-  return { result: await execution.result(), calls: bank.calls, execution };
+  return { result: await outcome(execution), calls: bank.calls, execution };
 }
 
 const later = (ctx, signal) => ctx.waitForSignal("later", signal, { timeout: "1s" });
@@ -129,10 +130,161 @@ for (const carries of [false, true]) {
       void (async () => {
         for (;;) seen.push(await ctx.waitForSignal("add", add));
       })();
+      await ctx.now();
+      if (seen.length > 0) return "too early";
       await ctx.waitForSignal("stop", go);
       return ctx.continueAsNew(carries ? seen : []);
     };
     assert.deepEqual((await resume(t, code, "main.stop@1", [ADD, GO, [add, 6]])).result, carries ? [5, 6] : [5]);
+  });
+}
+
+const CLOSE = [close, 0];
+/** Gives the listeners the time to receive the buffered signals. */
+const settle = (ctx) => ctx.sleep("settle", 300);
+
+async function on(ctx, signal, handle) {
+  for (;;) handle(await ctx.waitForSignal(`on_${signal.name}`, signal));
+}
+
+function latch() {
+  let open;
+  const opened = new Promise((resolve) => (open = resolve));
+  return { open, opened };
+}
+
+for (const signals of ["a5 g7", "g5 a7", "a5 g1", "g5 a1", "a1 g7", "a5 a1"]) {
+  for (const end of ["timer", "signal"]) {
+    test(`an overwritten signal does not reach the next run: ${signals}, ${end}`, LIMIT, async (t) => {
+      const code = async (ctx, bank, earlier) => {
+        const amounts = [ctx.run === 1 ? 1 : earlier];
+        const changed = latch();
+        for (const signal of [add, go]) void on(ctx, signal, (amount) => amounts.push(amount) === 3 && changed.open());
+        if (ctx.run === 2) return settle(ctx).then(() => amounts);
+        await ctx.now();
+        await ctx.step("charge", bank.charge, amounts.at(-1));
+        const closed = ctx.waitForSignal("close", close);
+        await (end === "timer" ? closed.then(() => settle(ctx)) : changed.opened);
+        return ctx.continueAsNew(amounts.at(-1));
+      };
+      const sent = signals.split(" ").map(([name, amount]) => [name === "a" ? add : go, Number(amount)]);
+      assert.deepEqual((await resume(t, code, "main.close@1", [...sent, CLOSE])).result, [sent[1][1]]);
+    });
+  }
+}
+
+for (const isAlarming of [(beats) => beats.length === 0, (beats) => beats.length > 3]) {
+  test(`a signal that the code has counted does not reach the next run: ${isAlarming}`, LIMIT, async (t) => {
+    const code = async (ctx, bank) => {
+      const beats = [];
+      void on(ctx, add, (beat) => beats.push(beat));
+      if (ctx.run === 1) await ctx.waitForSignal("close", close);
+      await settle(ctx);
+      if (ctx.run === 2) return beats;
+      if (isAlarming(beats)) await ctx.step("alarm", bank.charge, 1);
+      return ctx.continueAsNew(null);
+    };
+    assert.deepEqual((await resume(t, code, "main.close@1", [ADD, ADD, ADD, CLOSE])).result, []);
+  });
+}
+
+test("a signal that a closure has missed reaches the next run", LIMIT, async (t) => {
+  const code = async (ctx) => {
+    const items = [];
+    void on(ctx, add, (item) => items.push(item));
+    if (ctx.run === 2) return settle(ctx).then(() => items);
+    await ctx.waitForSignal("close", close);
+    await ctx.step("flush", async () => void (await node.client.execution(ctx.executionId).signal("add", 1)));
+    return ctx.continueAsNew(null);
+  };
+  assert.deepEqual((await resume(t, code, "main.close@1", [CLOSE])).result, [1]);
+});
+
+test("a signal that waits for the lock of a poll reaches the next run", LIMIT, async (t) => {
+  const code = async (ctx, bank) => {
+    if (ctx.run === 2) return later(ctx, add);
+    const lock = ctx.sleep("pause", 1).then(() => ctx.call("check", unserved, 0));
+    void on(ctx, add, (cents) => lock.then(() => transfer(ctx, bank, cents)));
+    await ctx.waitForSignal("stop", go);
+    return ctx.continueAsNew(null);
+  };
+  assert.equal((await resume(t, code, "main.check@1", [ADD, GO])).result, 5);
+});
+
+test("an end waits for a handler that is woken between its steps", LIMIT, async (t) => {
+  const code = async (ctx, bank) => {
+    const stopped = latch();
+    void on(ctx, add, async (cents) => {
+      await ctx.now();
+      await stopped.opened;
+      await transfer(ctx, bank, cents);
+    });
+    await ctx.waitForSignal("stop", go);
+    await settle(ctx);
+    await ctx.waitForSignal("close", close);
+    stopped.open();
+  };
+  assert.deepEqual((await resume(t, code, "main.stop@1", [ADD, GO, CLOSE])).calls, [5, -5]);
+});
+
+const locks = {
+  chain() {
+    let last = Promise.resolve();
+    return (code) => (last = last.then(code));
+  },
+  queue() {
+    let last;
+    return async (code) => {
+      const [previous, own] = [last, latch()];
+      last = own.opened;
+      await previous;
+      await code();
+      own.open();
+    };
+  },
+};
+
+for (const [form, newLock] of Object.entries(locks)) {
+  for (const moment of ["at once", "after a step", "after its own signal", "woken by the listener"]) {
+    for (const end of ["return", "new"]) {
+      test(`an end waits for handlers that have waited for a lock: ${form}, ${moment}, ${end}`, LIMIT, async (t) => {
+        const code = async (ctx, bank) => {
+          if (ctx.run === 2) return;
+          const [locked, shop, busy] = [newLock(), latch(), latch()];
+          const handle = async (cents) => {
+            if (cents === 6) busy.open();
+            await shop.opened;
+            await locked(() => transfer(ctx, bank, cents));
+          };
+          void on(ctx, add, handle);
+          void on(ctx, go, shop.open);
+          await locked(async () => {
+            const closed = ctx.waitForSignal("close", close);
+            await (moment === "woken by the listener" ? busy.opened : closed.then(() => settle(ctx)));
+            if (moment === "after its own signal") await ctx.waitForSignal("again", close);
+          });
+          if (moment === "after a step") await ctx.now();
+          if (end === "new") await ctx.continueAsNew(null);
+        };
+        const { calls } = await resume(t, code, "main.close@1", [ADD, GO, CLOSE, [add, 6], CLOSE]);
+        assert.deepEqual(calls, [5, -5, 6, -6]);
+      });
+    }
+  }
+}
+
+for (const isBusy of [false, true]) {
+  test(`work that begins at the end is refused beside a listener: ${isBusy}`, LIMIT, async (t) => {
+    const code = async (ctx, bank) => {
+      if (ctx.run === 2) return;
+      void on(ctx, add, () => isBusy && ctx.sleep("pause", 200).then(() => {}));
+      await ctx.waitForSignal("stop", go);
+      void Promise.resolve().then(() => transfer(ctx, bank, 5));
+      return ctx.continueAsNew(null);
+    };
+    const suspension = (execution) => eventOf(execution, "StepSuspended");
+    const { result } = await resume(t, code, "main.stop@1", [ADD, GO], suspension);
+    assert.match(result.error.message, /is not awaited/);
   });
 }
 

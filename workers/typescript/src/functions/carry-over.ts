@@ -1,8 +1,14 @@
 // Passes a signal on to the next run, if a listener has only put it into a variable that the code then leaves behind.
 //
-// This concerns the signals that have arrived since the last step began. A trial replay omits them. If the code still
-// continues with the same input, they had no effect, and go back to the buffer.
+// This concerns the signals that have arrived since the last step began. They go back to the buffer if trial replays
+// show that they only came too late:
+//
+// - Without them, the code continues with the same input.
+// - It also does if they arrive after the other signals, as they will for the next run. So none has overwritten them.
+// - It acts differently if they arrive earlier. Otherwise it may have read them, without a need to act.
+import { EFFECTS } from "./finished-blocks.js";
 import { BLOCKS, isOwnStep } from "./journal.js";
+import { taskOf } from "./listeners.js";
 import { SKIPPED } from "./outbox.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
@@ -11,10 +17,21 @@ import type { Step } from "./step.js";
 const WAITS = ["await", "sleep", "sleep_until"];
 /** Bounds the copy of the journal. */
 const MAX_CHARS = 4 << 20;
+/** It exceeds `MAX_SIGNALS`, so that a trial can move those between two records. */
 const RECORD_CHARS = 400;
 /** A signal that never has an effect would pass from run to run, so their number needs a bound. */
 const MAX_SIGNALS = 100;
 const MAX_SHORTER_TRIALS = 8;
+
+/** In a trial, some signals are missing, or arrive just after the result with the `seq` `after`. */
+interface Variation {
+  omitted?: Step[];
+  moved?: Step[];
+  after?: number;
+}
+
+/** Yields trials, and learns whether the code has done the same in them. */
+type Search<T> = Generator<Variation, T, boolean>;
 
 export class CarryOver {
   /** It takes all turns of the activation until it ends. */
@@ -24,7 +41,12 @@ export class CarryOver {
   readonly #records = new Map<string, StepRecord>();
   #chars = 0;
   #waits: Step[] = [];
-  #search?: Generator<Step[], Step[], boolean>;
+  /** The last step, if its body has no input. A trial cannot see what that reads. */
+  #closure?: Step;
+  #lastSeq = 0;
+  /** The code must get this far in the current trial. */
+  #neededSeq = 0;
+  #search?: Search<Step[]>;
 
   constructor(
     private readonly replay: Replay,
@@ -32,11 +54,14 @@ export class CarryOver {
     private readonly createTrial?: (records: StepRecord[]) => Replay,
   ) {}
 
-  onRequest({ spec }: Step): void {
-    if (!WAITS.includes(spec.kind)) this.#waits = [];
+  onRequest(step: Step): void {
+    if (WAITS.includes(step.spec.kind)) return;
+    this.#waits = [];
+    this.#closure = step.inline?.input === "null" ? step : undefined;
   }
 
   onDelivery(step: Step, result: StepRecord): void {
+    this.#lastSeq = Math.max(this.#lastSeq, result.seq);
     if (!this.createTrial || step.parent !== this.replay.root || isOwnStep(step.key)) return;
     const spec = JSON.stringify(step.isSkipped ? { kind: "value", digest: SKIPPED } : step.spec);
     this.#chars += RECORD_CHARS + (result.payload?.length ?? 0);
@@ -53,11 +78,13 @@ export class CarryOver {
     const { replay } = this;
     this.nextInput = input;
     const causes = replay.listeners.causesOfEnd(replay.root);
-    const waits = this.#waits.splice(0).filter(({ key, result }) => result?.isRevocable && !causes.has(key));
+    const taken = this.#waits.splice(0).filter(({ result }) => result?.isRevocable);
+    const waits = taken.filter(({ key }) => !causes.has(key));
+    const heard = taken.filter((step) => !causes.has(step.key) || !(step.isRaced || taskOf(step)?.isMain));
     if (waits.length > 0 && this.#chars > MAX_CHARS) {
       replay.warn(`the run is too long to tell whether the signal of ${waits.at(-1)!.toString()} has had an effect`);
     } else if (waits.length > 0) {
-      this.#search = findUnused(waits);
+      this.#search = this.#findUnused(waits, heard);
       this.#advance(false);
     }
     return !this.trial;
@@ -68,31 +95,58 @@ export class CarryOver {
     const trial = this.trial!;
     trial.endTurn();
     if (trial.hasTurn) return false;
-    this.#advance(!trial.failure && trial.journal.isReplayed && trial.carryOver.nextInput === this.nextInput);
+    const isComplete = !trial.failure && trial.journal.isReplayed && trial.carryOver.#lastSeq >= this.#neededSeq;
+    this.#advance(isComplete && trial.carryOver.nextInput === this.nextInput);
     return !this.trial;
   }
 
   #advance(isSame: boolean): void {
-    const { done, value: waits } = this.#search!.next(isSame);
+    const next = this.#search!.next(isSame);
     this.trial = undefined;
-    if (done) return waits.forEach((wait) => this.replay.signals.takeBack(wait));
-    const omitted = new Set(waits.map(({ key }) => key));
-    const records = [...this.#records.values()].filter(({ step }) => !omitted.has(step));
-    this.trial = this.createTrial!([...this.replay.journal.ownSteps.values(), ...records]);
+    if (next.done) return next.value.forEach((wait) => this.replay.signals.takeBack(wait));
+    const { omitted = [], moved = [], after = 0 } = next.value;
+    const records = new Map(this.#records);
+    for (const { key } of omitted) records.delete(key);
+    for (const [index, { key }] of moved.entries()) records.set(key, { ...records.get(key)!, seq: after + index + 1 });
+    this.#neededSeq = after + moved.length;
+    this.trial = this.createTrial!([...this.replay.journal.ownSteps.values(), ...records.values()]);
+  }
+
+  /** `heard` has the waits of all listeners, including those that have led to the end. */
+  *#findUnused(candidates: Step[], heard: Step[]): Search<Step[]> {
+    const unused: Step[] = [];
+    for (const signal of new Set(candidates.map(({ spec }) => spec.target))) {
+      const all = candidates.filter(({ spec }) => spec.target === signal).slice(-MAX_SIGNALS);
+      const waits = yield* newestWithoutEffect(all, unused);
+      if (waits.length === 0 || (yield* this.#isOverwritten(waits, heard))) continue;
+      if (yield* this.#isMissed(waits)) unused.push(...waits);
+    }
+    return unused;
+  }
+
+  *#isOverwritten(waits: Step[], heard: Step[]): Search<boolean> {
+    const last = this.#seq(heard.findLast((it) => !waits.includes(it)));
+    return last > this.#seq(waits[0]) && !(yield { moved: waits, after: Math.max(last, this.#seq(waits.at(-1))) });
+  }
+
+  *#isMissed(waits: Step[]): Search<boolean> {
+    // The listener may be waiting for the lock of a poll.
+    if (this.replay.open.some(({ key, spec }) => EFFECTS.includes(spec.kind) && !isOwnStep(key))) return true;
+    return this.#seq(this.#closure) > this.#seq(waits[0]) || !(yield { moved: waits });
+  }
+
+  #seq(step?: Step): number {
+    return (step && this.#records.get(step.key)?.seq) ?? 0;
   }
 }
 
-/** Yields the waits for a trial to omit, and learns whether the code has done the same without them. */
-function* findUnused(candidates: Step[]): Generator<Step[], Step[], boolean> {
-  const unused: Step[] = [];
-  for (const signal of new Set(candidates.map(({ spec }) => spec.target))) {
-    const waits = candidates.filter(({ spec }) => spec.target === signal).slice(-MAX_SIGNALS);
-    // Only the newest can go back, or their order would change.
-    for (let count = waits.length; count > 0; count = Math.min(count - 1, MAX_SHORTER_TRIALS)) {
-      if (!(yield [...unused, ...waits.slice(-count)])) continue;
-      unused.push(...waits.slice(-count));
-      break;
-    }
+/** Only the newest can go back, or their order would change. Two that undo each other have had an effect. */
+function* newestWithoutEffect(waits: Step[], unused: Step[]): Search<Step[]> {
+  let found: Step[] = [];
+  while (found.length < waits.length) {
+    const newest = found.length < MAX_SHORTER_TRIALS ? waits.slice(-found.length - 1) : waits;
+    if (!(yield { omitted: [...unused, ...newest] })) break;
+    found = newest;
   }
-  return unused;
+  return found;
 }
