@@ -7,7 +7,7 @@ from random import Random
 
 from . import edits
 from .edits import Edit
-from .program import CHARGES, REPEATED, Block, Form, Program, Statement
+from .program import CHARGES, REPEATED, VARIABLES, Block, Form, Program, Statement
 
 # A race takes two of the engine's eight levels.
 MAX_DEPTH = 3
@@ -37,14 +37,14 @@ BLOCKS = {
     **dict.fromkeys((Form.SCOPE, Form.TYPED_SCOPE, Form.TIMEOUT, Form.RACE_TIMER, Form.CANCEL_STEP, *REPEATED), "A"),
     **dict.fromkeys((Form.GATHER, Form.TASK_GROUP, Form.RACE, Form.RACE_NATIVE, Form.CATCH, Form.FINALLY), "AA"),
     **dict.fromkeys((Form.CANCEL_SCOPE, Form.OUTER_FLAG, Form.OUTER_TOTAL), "AA"),
-    **dict.fromkeys((Form.LISTEN, Form.LISTEN_CANCEL), "HA"),
+    **dict.fromkeys((Form.LISTEN, Form.LISTEN_LOCK, Form.LISTEN_CANCEL), "HA"),
     **dict.fromkeys((Form.LISTEN_FAILURE, Form.LISTEN_BUG), "A"),
     Form.SPAWN: "S",
 }
 # `orbit test` runs no body, and does not look into finished blocks.
 NODE_FORMS = (Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.OUTER_FLAG, Form.OUTER_TOTAL)
 # These have fixed places in the function's own body.
-PLACED_FORMS = (Form.GATE, Form.FLAG, Form.COLLECT)
+PLACED_FORMS = (Form.GATE, Form.COLLECT, *VARIABLES)
 COMMON_FORMS = (Form.STEP, Form.STEP, Form.CALL, Form.SCOPE, Form.PUBLISH)
 
 
@@ -95,9 +95,9 @@ class _Generator:
         writes_outside = any(
             it.form in (Form.OUTER_FLAG, Form.OUTER_TOTAL, Form.COLLECT) for it in program.statements()
         )
-        if program.runs == 1 or writes_outside or self._random.random() >= 0.4:
+        if program.runs == 1 or writes_outside or self._random.random() >= 0.6:
             return program
-        return replace(program, body=(*program.body, Statement(Form.FLAG, next(self._ids))))
+        return replace(program, body=(*program.body, Statement(self._random.choice(VARIABLES), next(self._ids))))
 
     def _insert(self, block: Block, statement: Statement) -> Block:
         index = self._random.randint(min(1, len(block)), len(block))

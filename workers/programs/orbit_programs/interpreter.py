@@ -134,7 +134,7 @@ class _Interpreter:
                 raise _Failed
             case Form.RAISE:
                 raise _Failed
-            case Form.SLEEP | Form.OVERDUE_SLEEP | Form.PUBLISH | Form.MALFORMED_WAIT | Form.FLAG:
+            case Form.SLEEP | Form.OVERDUE_SLEEP | Form.PUBLISH | Form.MALFORMED_WAIT | Form.FLAG | Form.TALLY:
                 return v
             case Form.GATE:
                 self._report(it, label)
@@ -171,7 +171,7 @@ class _Interpreter:
                     self._block(it.blocks[1], v, at)
             case Form.CANCEL_SCOPE | Form.CANCEL_STEP:
                 return self._cancel(it, v, at)
-            case Form.LISTEN | Form.LISTEN_CANCEL | Form.LISTEN_FAILURE | Form.LISTEN_BUG:
+            case Form.LISTEN | Form.LISTEN_LOCK | Form.LISTEN_CANCEL | Form.LISTEN_FAILURE | Form.LISTEN_BUG:
                 return self._listen(it, v, at)
             case Form.SPAWN:
                 self._unawaited += self._background(partial(self._block, it.blocks[0], v, at), Refund.MAY)
@@ -272,7 +272,7 @@ class _Interpreter:
                 self._block(it.blocks[0], note, f"{label}.{n}/")
             return 0
 
-        if it.form is Form.LISTEN:
+        if it.form in (Form.LISTEN, Form.LISTEN_LOCK):
             _, actions = self._branch(listen)
             _stop(actions[-1:], Refund.MAY)  # The report of a signal that has not arrived.
             self._handled += actions

@@ -45,7 +45,9 @@ class Observation:
     consumed_signals: list[tuple[int, Any]] = field(default_factory=list)
     """The id of the waiting statement, and the payload. A signal that went back to the buffer does not count."""
     forgotten_flags: list[int] = field(default_factory=list)
-    """The signals that have only set a variable, after the last step of a run that has continued as new."""
+    """The signals that have only set a variable, after the code has read it, in a run that has continued as new."""
+    recounted_signals: list[int] = field(default_factory=list)
+    """The signals that have gone back to the buffer after the code has read their tally."""
     open_items: list[int] = field(default_factory=list)
     """The signals that a block has taken before a further step, and that the node lists because it was stopped."""
     was_listed: bool = False
@@ -83,6 +85,24 @@ def _forgotten_flags(events: Sequence[Event]) -> Iterator[int]:
             flags.pop(event["step"], None)
         elif event["type"] in ("StepAdded", "StepSucceeded") and not is_passive:
             flags.clear()
+        if event["type"] == "StepAdded" and name.startswith("flag_period"):
+            flags.clear()
+
+
+def _recounted_signals(events: Sequence[Event]) -> Iterator[int]:
+    received: dict[str, int] = {}
+    counted: dict[str, int] = {}
+    for event in events:
+        name = _name_of(event)
+        if event["type"] == "WorkflowCreated":
+            received.clear()
+            counted.clear()
+        elif event["type"] == "StepSucceeded" and re.fullmatch(r"tally\d+", name):
+            received[event["step"]] = event["output"]
+        elif event["type"] == "StepSucceeded" and name.startswith("tally_period"):
+            counted.update(received)
+        elif event["type"] == "SignalReturned" and event["step"] in counted:
+            yield counted[event["step"]]
 
 
 def _open_items(events: Sequence[Event]) -> Iterator[int]:
@@ -106,7 +126,11 @@ def _open_items(events: Sequence[Event]) -> Iterator[int]:
 
 def read_history(events: Sequence[Event]) -> Observation:
     """Reads the events of all runs. The host adds the effects, which a history does not prove."""
-    seen = Observation(forgotten_flags=list(_forgotten_flags(events)), open_items=list(_open_items(events)))
+    seen = Observation(
+        forgotten_flags=list(_forgotten_flags(events)),
+        recounted_signals=list(_recounted_signals(events)),
+        open_items=list(_open_items(events)),
+    )
     run = 0
     consumer = None
     consumed: dict[tuple[int, str], tuple[int, Any]] = {}

@@ -58,10 +58,12 @@ class Form(StrEnum):
     CANCEL_SCOPE = auto()
     CANCEL_STEP = auto()
     LISTEN = auto()
+    LISTEN_LOCK = auto()
     LISTEN_CANCEL = auto()
     LISTEN_FAILURE = auto()
     LISTEN_BUG = auto()
     FLAG = auto()
+    TALLY = auto()
     SPAWN = auto()
     OUTER_FLAG = auto()
     OUTER_TOTAL = auto()
@@ -70,7 +72,9 @@ class Form(StrEnum):
 CHARGES = (Form.STEP, Form.CALL, Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.CAMEL_CASE)
 QUOTES = (Form.TYPED_STEP, Form.TYPED_CALL, Form.UNTYPED_STEP)
 SELECTS = (Form.SELECT, Form.SELECT_SCOPES, Form.SELECT_NATIVE, Form.SELECT_NO_CANCEL, Form.SELECT_HELPERS)
-LISTENERS = (Form.LISTEN, Form.LISTEN_CANCEL, Form.LISTEN_FAILURE, Form.LISTEN_BUG)
+VARIABLES = (Form.FLAG, Form.TALLY)
+"""Listeners that only set a variable. The code reads a flag before its last sleep, and a tally after it."""
+LISTENERS = (Form.LISTEN, Form.LISTEN_LOCK, Form.LISTEN_CANCEL, Form.LISTEN_FAILURE, Form.LISTEN_BUG)
 REPEATED = (Form.LOOP, Form.REPEAT, Form.FAN_OUT, Form.AS_COMPLETED)
 
 Block = tuple["Statement", ...]
@@ -108,7 +112,9 @@ class Statement:
             return ("note",)
         if self.form in (Form.WAIT, Form.TIMED_WAIT):
             return ("left" if self.id % 2 else "right",)
-        others = {Form.GATE: "go", Form.MALFORMED_WAIT: "dated", Form.FLAG: "stop", Form.COLLECT: "item"}
+        if self.form in VARIABLES:
+            return ("stop",)
+        others = {Form.GATE: "go", Form.MALFORMED_WAIT: "dated", Form.COLLECT: "item"}
         return (others[self.form],) if self.form in others else ()
 
 

@@ -10,7 +10,7 @@ from . import edits
 from .generator import Case
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
-from .program import LISTENERS, Form
+from .program import LISTENERS, VARIABLES, Form
 
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
@@ -161,7 +161,9 @@ def _signals_received(expected: Expectation, seen: Observation) -> Iterator[Viol
 def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
     for payload in seen.forgotten_flags:
         yield Violation(Kind.LOST_SIGNAL, f"{payload} has only set a variable, and has not reached the next run")
-    flags = {it.id for it in case.program.statements() if it.form is Form.FLAG}
+    for payload in seen.recounted_signals:
+        yield Violation(Kind.WRONG_SIGNAL, f"{payload} has been counted, and has also reached the next run")
+    flags = {it.id for it in case.program.statements() if it.form in VARIABLES}
     received = {payload for _, payload in _received(expected, seen)}
     received |= {payload for id, payload in seen.consumed_signals if id in flags}
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
