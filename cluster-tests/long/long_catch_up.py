@@ -84,7 +84,8 @@ def shrink(run: Run) -> Figures:
     start_large(nodes[0], run.scaled(QUIET_STARTS), repeats=1)
 
     def log_mib() -> int:
-        return max(sum(file.stat().st_size for file in (run.home / node.name / "log").iterdir()) for node in nodes) >> 20
+        logs = [run.home / node.name / "log" for node in nodes]
+        return max(sum(file.stat().st_size for file in log.iterdir()) for log in logs) >> 20
 
     before = log_mib()
     seconds = wait_for("the logs to shrink", lambda: log_mib() < QUIET_LOG_MAX_MIB)
