@@ -68,7 +68,10 @@ impl<'a> CorrectionCheck<'a> {
         let has_failed_for_good = |unit: &Unit| {
             let is_closing = |scope| state.closing(scope).is_some_and(|closing| closing.reason.is_bad());
             let is_open = |scope: &str| state.unit(key::unit_of(scope)).is_none_or(|unit| !unit.is_resolved());
-            unit.status == Status::Failed && key::chain(key).any(|scope| is_closing(scope) && is_open(scope))
+            let went_on = |unit: &Unit| unit.handled || unit.status == Status::Succeeded;
+            unit.status == Status::Failed
+                && key::chain(key).any(|scope| is_closing(scope) && is_open(scope))
+                && !key::chain(key).filter_map(|scope| state.unit(key::unit_of(scope))).any(went_on)
         };
         match state.unit(key::unit_of(key)) {
             None if key == ROOT || key::is_handler_path(key) || state.units.under(key).next().is_some() => Fate::Open,
