@@ -98,9 +98,10 @@ impl Service {
     pub(super) async fn filter_warnings(&self, query: &ExecutionQuery, found: u64) -> Vec<String> {
         let filter = &query.filter;
         let has_attributes = !filter.attributes.is_empty() || !query.conditions.comparisons.is_empty();
-        let is_unmet = found == 0 && filter.cursor.is_none() && (has_attributes || filter.workflow.is_some());
+        let is_unmet = found == 0 && filter.cursor.is_none();
         let check = async {
-            let scoped = if is_unmet || has_attributes { &self.scoped_query(query.clone()).await? } else { query };
+            let needs_scope = has_attributes || is_unmet && filter.workflow.is_some();
+            let scoped = if needs_scope { &self.scoped_query(query.clone()).await? } else { query };
             let mut warnings = self.engine().misread_times(scoped).await?;
             if is_unmet {
                 warnings.extend(self.engine().unmet_conditions(scoped).await?);
