@@ -32,6 +32,7 @@ mod cli_placement;
 mod cli_replay;
 mod cli_schedule;
 mod cli_schema;
+mod cli_start;
 mod cli_versions;
 mod cli_webhook;
 mod cli_wording;

@@ -280,19 +280,18 @@ impl<E: Environment> RaftNode<E> {
         let (transfers, throttle) = (Arc::<SnapshotTransfers>::default(), Arc::<LearnerThrottle>::default());
         let pin = self.archive_pin.get().cloned();
         let retention = LogRetention::<E>::new(log.clone(), Arc::clone(&transfers), pin, self.settings.clone());
-        let (peers, awaited) = (Arc::clone(&self.peers), AwaitedCommits::default());
+        let awaited = AwaitedCommits::default();
         let clients = Clients {
             group: id,
             me: member,
             throttle: Arc::clone(&throttle),
-            peers,
+            peers: Arc::clone(&self.peers),
             transfers: Arc::clone(&transfers),
             permits: Arc::clone(if is_metadata { &self.permits.metadata } else { &self.permits.shards }),
             awaited: (!is_metadata).then(|| awaited.clone()),
             _disk: PhantomData,
         };
-        let config = Arc::new(self.settings.consensus()?);
-        let raft = Raft::<E>::new(member, config, clients, log.clone(), machine).await;
+        let raft = Raft::<E>::new(member, Arc::new(self.settings.consensus()?), clients, log.clone(), machine).await;
         let raft = raft.map_err(|e| Error::Group { group: id, reason: e.to_string() })?;
         throttle.watch::<E>(&raft);
         self.server.add(ServedReplica { group: id, member, is_metadata, raft: raft.clone() });

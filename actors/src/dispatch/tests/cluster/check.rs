@@ -53,6 +53,11 @@ impl World {
                 let task_queue = task_queue.and_then(|task_queue| state.queues.get_mut(task_queue));
                 task_queue.is_some_and(|task_queue| task_queue.window(*shard, 0, |window| window.is_stalled()))
             });
+            // A timer ends the moment in which a task waits for the workers of other nodes.
+            let task_queue = state.queues.find(&ready.queue).and_then(|id| state.queues.get(id));
+            if task_queue.is_some_and(|task_queue| task_queue.spread.is_some()) {
+                continue;
+            }
             let idle = state.sessions.all().find(|session| session.idle > 0 && serves(session, &ready.queue));
             // Exempt a deposed leader: its stale queues may block other tasks until it resigns.
             let deposed = self.nodes[node].sinks.keys().any(|shard| !self.is_led_by(*shard, node));
