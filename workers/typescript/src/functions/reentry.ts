@@ -1,7 +1,9 @@
 // Lets a replay run the code of finished blocks against their recorded steps.
+import type { BlockTrial } from "./block-trial.js";
 import { blocksAround } from "./finished-blocks.js";
 import { BLOCKS, specOf } from "./journal.js";
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
+import type { Step } from "./step.js";
 
 export class Reentry {
   readonly records: ReadonlyMap<string, StepRecord>;
@@ -44,6 +46,18 @@ export class Reentry {
   /** The result of this block, or of the innermost finished one around it. */
   resultAround(block: string): StepRecord | undefined {
     return [block, ...blocksAround(block)].map((key) => this.records.get(key)).find((record) => record?.seq);
+  }
+
+  /**
+   * True for a step that a finished block has not recorded, unless the block was stopped before it. A null would then
+   * run code that never ran, and could reach an outer variable.
+   */
+  givesNull(step: Step, trial?: BlockTrial): boolean {
+    if (!step.isPast || !step.isNew) return false;
+    const block = parentOf(step.key);
+    const record = this.records.get(block);
+    const hasSucceeded = !!record?.seq && !record.error;
+    return hasSucceeded || step.lateRoot === step || !!trial?.hasMissingIn(block);
   }
 
   /**

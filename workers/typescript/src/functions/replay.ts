@@ -426,9 +426,9 @@ export class Replay {
       step.result = record;
       step.isPast ||= !!this.#reentry;
       this.#results.push(record);
-    } else if (step.isPast && step.isNew && this.#nullsLeft-- > 0) {
+    } else if (this.#reentry?.givesNull(step, this.options.blockTrial) && this.#nullsLeft-- > 0) {
       step.isSkipped = true;
-      this.receive(this.#reentry!.nullResult(step.key));
+      this.receive(this.#reentry.nullResult(step.key));
     }
     this.options.blockTrial?.onRequest(step);
     return step;
