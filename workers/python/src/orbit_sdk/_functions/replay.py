@@ -26,7 +26,7 @@ from .loop import SCOPE, Loop, Scope
 from .losers import Losers
 from .names import blocks_around, name_path
 from .results import Results
-from .signals import Signals
+from .signals import COLLECTED, Signals
 from .step import Abort, Request, source_line
 from .trials import Trials
 from .unread import UnreadResults
@@ -34,8 +34,6 @@ from .unread import UnreadResults
 IDLE_SECONDS = 300.0
 # The node keeps no more of a label.
 LABEL_LENGTH = 256
-# The `excerpt` of a wait whose signal the code seems to store outside its block.
-COLLECTED = "collected"
 
 
 class Replay:

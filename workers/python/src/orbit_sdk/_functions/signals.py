@@ -16,6 +16,8 @@ log = logging.getLogger("orbit_sdk")
 STOP_CODES = ("STEP_CANCELLED", "DEADLINE_EXCEEDED")
 # Most stopped waits never get a result.
 MAX_STOPPED = 1000
+# The `excerpt` of a wait whose signal the code seems to store outside its block.
+COLLECTED = "collected"
 
 
 class Signals:
@@ -51,6 +53,8 @@ class Signals:
         if result.seq and not result.HasField("error_code"):
             if stopped:
                 self._unused[stopped.key] = stopped
+            elif request and (request.recorded or request.spec).get("excerpt") == COLLECTED:
+                self._received.pop(request.scope.key, None)  # It outlives the block, so the node counts it as handled.
             elif request and request.kind == "await" and request.scope.kind in ("scope", "iteration"):
                 self._received[request.scope.key] = request
         if (received := self._received.pop(result.step, None)) and (request is None or result.error_code in STOP_CODES):
