@@ -134,6 +134,22 @@ async def test_branch_that_collects_outside_gets_no_signal_twice(app):
     assert await app.resume(code, A, B) == [1, 2]
 
 
+async def test_race_takes_all_items_before_the_signal_of_its_last_branch(app):
+    async def code(_, ctx):
+        items = []
+        while True:
+            first = await ctx.race("next", ctx.wait_for_signal("item", A), ctx.wait_for_signal("close", B))
+            if first.winner == "close":
+                return items
+            items.append(first.value)
+
+    await park(app, code)
+    for number in range(5):
+        await send(app, a=number)
+    await send(app, b=0)
+    assert await app.resume(code, A, B) == [0, 1, 2, 3, 4]
+
+
 WAITS = {
     "wait": lambda ctx: ctx.wait_for_signal("wait", B),
     "scope": lambda ctx: ctx.scope("inner", lambda: ctx.wait_for_signal("wait", B)),

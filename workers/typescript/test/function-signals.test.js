@@ -38,6 +38,17 @@ const { start } = sharedWorker(node, uses, {
     await ctx.waitForSignal("ready", go);
     for (let count = 0; count < 20; count++) await ctx.step("apply", note, await selects[input](ctx));
   },
+  async drains({ ctx }) {
+    await ctx.waitForSignal("ready", go);
+    for (const items = []; ;) {
+      const { winner, value } = await ctx.race("next", {
+        item: () => ctx.waitForSignal("wait", left),
+        close: () => ctx.waitForSignal("wait", right),
+      });
+      if (winner === "close") return items;
+      items.push(value);
+    }
+  },
   async unread({ ctx, input }) {
     if (ctx.run > 1) return ctx.waitForSignal("next", left);
     const ignore = async () => {
@@ -77,6 +88,15 @@ for (const select of Object.keys(selects)) {
     assert.deepEqual([...effects.filter((it) => it < 10), ...effects.filter((it) => it >= 10)], numbers);
   });
 }
+
+test("a race takes all items before the signal of its last branch", { timeout: 20_000 }, async () => {
+  const execution = await start("drains");
+  const numbers = [0, 1, 2, 3, 4];
+  for (const number of numbers) await execution.signal("left", number);
+  await execution.signal("right");
+  await execution.signal("go");
+  assert.deepEqual(await execution.result(), numbers);
+});
 
 for (const end of ["cancel", "return", "fail", "continue", "wait"]) {
   test(`the loser of a native race gives its signal back: ${end}`, { timeout: 20_000 }, async () => {
