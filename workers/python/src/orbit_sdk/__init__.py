@@ -10,6 +10,7 @@ from ._context import CancelReason, Context, LogFilter, current_context
 from ._errors import ExecutionFailed, Failure, OrbitError
 from ._execution import Execution
 from ._functions.context import FunctionContext
+from ._functions.current import current_function_context
 from ._functions.definition import Function
 from ._functions.options import Compensation, Retry
 from ._functions.received import ReceivedSignal
@@ -78,6 +79,7 @@ __all__ = [
     "__version__",
     "api",
     "current_context",
+    "current_function_context",
     "events",
     "testing",
 ]

@@ -12,6 +12,7 @@ from .._gen import worker_pb2 as pb
 from . import blocks, ordered_set
 from .block_trial import BlockTrial
 from .context import FunctionContext
+from .current import CURRENT_FUNCTION
 from .definition import Function
 from .finished_blocks import KnownBlocks, blocks_without_waits, split_journal
 from .journal import BLOCKS
@@ -99,6 +100,7 @@ def _spawn_code(replay: Replay) -> None:
             if replay.is_replaying:
                 replay.fail(f"the code no longer accepts the execution's input: {error}", "FUNCTION_DIVERGED")
             raise Failure("INVALID_INPUT", str(error)) from None
-        return await function.code(input, FunctionContext(replay))
+        CURRENT_FUNCTION.set(ctx := FunctionContext(replay))
+        return await function.code(input, ctx)
 
     replay.spawn(replay.root, partial(blocks.run_body, replay, main), contextvars.Context())
