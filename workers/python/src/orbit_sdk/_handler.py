@@ -14,6 +14,7 @@ from types import SimpleNamespace
 from typing import Any, NamedTuple, get_args, get_type_hints
 
 from . import _failures, _json
+from ._agents import records
 from ._blobs.transfer import RETRYABLE_CODES, Blobs
 from ._context import CURRENT, Context
 from ._errors import Failure, OrbitError
@@ -112,6 +113,8 @@ class Handler:
 
     def _invoke(self, input: Any, context: Context) -> Any:
         context.raise_if_cancelled()
+        if (input := records.compensation_input(input)) is records.DECLINED:
+            return None  # The task compensates an agent's tool call that had no effect.
         try:
             value = self._decode(input, "input")
         except (ValueError, RecursionError) as error:
