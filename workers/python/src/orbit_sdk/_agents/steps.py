@@ -33,7 +33,7 @@ def require_version(package: str, version: str, oldest: tuple[int, int], next_ma
     numbers = tuple(map(int, re.findall(r"\d+", version)[:2]))
     if not oldest <= numbers < (next_major, 0):
         supported = f"{package}>={oldest[0]}.{oldest[1]},<{next_major}"
-        raise ImportError(f"Orbit's adapter does not support {package} {version}; install {supported}")
+        raise ImportError(f"Orbit's SDK does not support {package} {version}; install {supported}")
 
 
 def check_tool_options(tool: str, options: object) -> ToolOptions:

@@ -3,7 +3,6 @@
 import argparse
 import asyncio
 import importlib
-import os
 import sys
 from collections.abc import Sequence
 from contextlib import redirect_stdout
@@ -11,9 +10,8 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from .._client import Client
+from .. import _client_flags
 from .._errors import OrbitError
-from .._transport import Tls
 from .._worker import Worker
 from . import document, stdio
 from .check import check
@@ -45,12 +43,7 @@ def _parser() -> argparse.ArgumentParser:
     test = commands.add_parser("test", help="run this code as the --worker of orbit test or orbit explore")
     for command in (export, check, test):
         command.add_argument("module", metavar="MODULE", help="a module name or a .py file, with workers or functions")
-    check.add_argument("--address", default="127.0.0.1:7401", help="the gRPC host:port of a node")
-    check.add_argument("--token-file", help="a file with the client token; defaults to the token in ORBIT_TOKEN")
-    check.add_argument("--tls", action="store_true", help="use TLS; implied by --ca and --cert")
-    check.add_argument("--ca", help="the PEM file of the certificate authority")
-    check.add_argument("--cert", help="the PEM file of the client certificate")
-    check.add_argument("--key", help="the PEM file of the client's private key")
+    _client_flags.add_to(check)
     return parser
 
 
@@ -71,11 +64,8 @@ def functions_in(module: ModuleType) -> list[Function[Any, Any]]:
 
 
 async def _check(functions: list[Function[Any, Any]], options: argparse.Namespace) -> int:
-    files = options.ca, options.cert, options.key
-    tls = Tls(*files) if options.tls or any(files) else None
-    token = None if options.token_file else os.environ.get("ORBIT_TOKEN") or None
     counts = {"passed": 0, "failed": 0, "unchecked": 0}
-    async with Client(options.address, tls=tls, token=token, token_file=options.token_file) as client:
+    async with _client_flags.client(options) as client:
         async for verdict in check(client, functions):
             counts[verdict.status] += 1
             if verdict.reason:
