@@ -14,3 +14,11 @@ def test_agent_guide_shows_real_output(sandbox):
 
 def test_example_has_at_most_25_lines():
     assert len((EXAMPLE / "travel.py").read_text().splitlines()) <= 25
+
+
+def test_mcp_guide_shows_real_output(sandbox):
+    terminal = Terminal(sandbox, ROOT / "examples/mcp", sandbox.dev(cluster_shards=1))
+    # The MCP client passes few variables on.
+    script = f'#!/bin/sh\nPYTHONPATH="{ROOT}/workers/python/src" exec python -m orbit_sdk._mcp "$@"\n'
+    sandbox.write("bin/orbit-mcp", script).chmod(0o755)
+    check_page("mcp.md", terminal)
