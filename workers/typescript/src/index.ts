@@ -16,6 +16,7 @@ export type { FunctionContext, IdentityOptions, Iteration, Late, RaceResult } fr
 export type { RetryOptions, ScopeOptions, SendOptions, StepOptions } from "./functions/context.js";
 export type { ReceivedSignal, StepPromise, WaitOptions } from "./functions/context.js";
 export type { BodyOptions, ErrorClass, InlineStepOptions, StartStepOptions } from "./functions/context.js";
+export { currentFunctionContext } from "./functions/current.js";
 export { httpTask, sends, signalRef, taskRef, workflowRef } from "./functions/definition.js";
 export type { Contract, Dependency, FunctionDefinition, FunctionOptions } from "./functions/definition.js";
 export type { HttpRequest, HttpResponse, SignalRef, Target, TargetRef } from "./functions/definition.js";

@@ -24,7 +24,7 @@ import { LooseEnds } from "./loose-ends.js";
 import { Losers } from "./losers.js";
 import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
-import { Operations } from "./operations.js";
+import { createContext } from "./current.js";
 import { Outbox, SKIPPED } from "./outbox.js";
 import { asMain, calledBy, followPromises, stopFollowingPromises } from "./promise-graph.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
@@ -385,7 +385,7 @@ export class Replay {
     const [schema, value] = [definition.input, parse(this.invocation.input)];
     const source = { replay: this, block, step: block.key };
     const input = schema ? await checkInput(() => decode(source, schema, value, "input")) : opaque(value);
-    return definition.handler(input, new Operations(this));
+    return definition.handler(input, createContext(this));
   }
 
   #identify(parent: Step, name: string, options: IdentityOptions): { key: string; isFormer: boolean } {
