@@ -1,7 +1,9 @@
 """The guarantees that every adapter gives, with its framework's real provider client."""
 
 import json
+import re
 import shutil
+import threading
 from contextlib import closing
 from pathlib import Path
 
@@ -57,6 +59,7 @@ def values(script, tool):
     return [it["value"] for it in script.calls(tool)]
 
 
+@pytest.mark.costly
 def test_kill_after_every_step_repeats_no_request_and_survives_edited_prompts(agent):
     turns = [[call("lookUp", f"city {number}")] for number in range(1, 10)]
     execution, script = agent.begin("killed", *turns, "Go to Rome.")
@@ -111,7 +114,7 @@ def test_approval_survives_a_node_restart_and_check_accepts_an_edited_prompt(age
     awaits_approval(execution)
     agent.node.kill().start("dev", cluster_shards=1).ready()
     report = agent.run(agent.functions("check", "--address", agent.node.address("grpc")))
-    assert "1 passed, 0 failed, 0 unchecked" in report
+    assert re.findall(r"\d+", report) == ["1", "0", "0"], report
     assert not script.calls("pay")
     agent.answer(script)
     assert result(execution) == "done"
@@ -169,6 +172,7 @@ def test_limit_holds_back_a_tool(agent):
     assert (result(execution), values(script, "book")) == ("done", ["Ritz"])
 
 
+@pytest.mark.costly
 def test_request_that_is_repeated_after_a_restore_books_under_the_same_key(agent):
     data, copy = agent.sandbox.directory / agent.node.name, agent.sandbox.directory / "copy"
     agent.orbit("limit", "set", "model", "--task", "travel.model", "--concurrency", "0")
@@ -189,7 +193,44 @@ def test_request_that_is_repeated_after_a_restore_books_under_the_same_key(agent
     assert first["key"] == second["key"] and len(call_ids) == 2
 
 
+only_ai_sdk = pytest.mark.parametrize("agent", ["ai_6", "ai_7"], indirect=True)
+
+
+@only_ai_sdk
+def test_unknown_outcome_in_the_last_step_of_the_loop_fails_the_run(agent):
+    execution, _ = agent.begin("last", [call("book", "crash")])
+    execution.redrive(event(execution, "StepSuspended")["step"], action="fail")
+    with pytest.raises(ExecutionFailed, match="the line has dropped"):
+        execution.result()
+
+
+@only_ai_sdk
+def test_streamed_run_reports_its_text_in_heartbeats(agent):
+    resume = threading.Event()
+    execution, _ = agent.begin("streamed", "Hello there", resume_stream=resume)
+    for update in execution.stream():
+        assert (update.event or {}).get("type") != "StepSuspended", update.event
+        if update.details == {"text": "Hello"}:
+            resume.set()
+    assert execution.result() == "Hello there"
+
+
+@only_ai_sdk
+def test_streamed_run_keeps_an_unknown_outcome_from_the_model(agent):
+    execution, script = agent.begin("streamed-crash", [call("lookUp", "Rome")], [call("book", "crash")], "done")
+    execution.redrive(event(execution, "StepSuspended")["step"], action="fail")
+    with pytest.raises(ExecutionFailed, match="the line has dropped"):
+        execution.result()
+    assert (len(script.requests), len(script.calls("cancel"))) == (2, 1)
+
+
+AI_SDK_RESPONSES = [
+    {"content": [{"type": "tool-call", "toolCallId": "1", "toolName": "book", "input": '{"value": "Ritz"}'}]},
+    {"content": [{"type": "text", "text": "done"}]},
+]
 MOCKED_RESPONSES = {
+    "ai_6": AI_SDK_RESPONSES,
+    "ai_7": AI_SDK_RESPONSES,
     "pydantic_ai": [
         {"parts": [{"part_kind": "tool-call", "tool_name": "book", "args": {"value": "Ritz"}}]},
         {"parts": [{"part_kind": "text", "content": "done"}]},
@@ -197,6 +238,7 @@ MOCKED_RESPONSES = {
 }
 
 
+@pytest.mark.costly
 @pytest.mark.parametrize("command", ["test", "explore"])
 def test_simulation_runs_the_agent_with_scripted_responses(agent, command):
     booking, answer = MOCKED_RESPONSES[agent.adapter]

@@ -10,7 +10,11 @@ from orbit_nodes.sandbox import ENVIRONMENT, ROOT, TIMEOUT, Node, Sandbox, orbit
 from .provider import Provider, Script
 
 MODULES = {"pydantic_ai": "orbit_agents.pydantic_agent"}
-ADAPTERS = [*MODULES]
+TYPESCRIPT = ROOT / "workers/typescript/dist"
+SCRIPT = str(TYPESCRIPT / "conformance/agent.js")
+ADAPTERS = [*MODULES, "ai_6", "ai_7"]
+# 137 is the status after SIGKILL.
+RESTART = '"$@" outside; while [ $? = 137 ]; do "$@"; done'
 # The frameworks must send nothing but their requests to the provider.
 QUIET = {"OPENAI_AGENTS_DISABLE_TRACING": "1", "OTEL_SDK_DISABLED": "true", "PYDANTIC_AI_NO_BANNER": "1"}
 
@@ -20,6 +24,7 @@ class Program:
         self.adapter, self.sandbox, self.node, self.provider = adapter, sandbox, node, provider
         self.outside = provider.scripts["outside"] = Script([[("lookUp", {"value": "Rome"})], "done"])
         self.variables = QUIET | {
+            "AGENT_ADAPTER": adapter,
             "AGENT_NODE": node.address("grpc"),
             "AGENT_PROVIDER": provider.url,
             "PYTHONPATH": f"{ROOT / 'workers/python/src'}:{ROOT / 'cluster-tests/python'}",
@@ -28,10 +33,15 @@ class Program:
     def start(self) -> None:
         """Deploys the function, and starts a worker that is replaced whenever it is killed."""
         self.orbit("deploy", self.sandbox.write("travel.yaml", self.run(self.functions("export"))))
-        self.sandbox.spawn("worker", [sys.executable, "-m", MODULES[self.adapter]], self.variables)
+        module = MODULES.get(self.adapter)
+        command = [sys.executable, "-m", module] if module else ["bash", "-c", RESTART, "worker", "node", SCRIPT]
+        self.sandbox.spawn("worker", command, self.variables)
 
     def functions(self, command: str, *arguments: str) -> list[str]:
         """The SDK's `orbit-functions` for this agent."""
+        if self.adapter not in MODULES:
+            flags = ["--addresses" if it == "--address" else it for it in arguments]
+            return ["node", str(TYPESCRIPT / "src/functions/cli.js"), command, SCRIPT, *flags]
         return [sys.executable, "-m", "orbit_sdk._functions", command, MODULES[self.adapter], *arguments]
 
     def run(self, command: list[str]) -> str:
