@@ -103,6 +103,26 @@ def test_unknown_outcome_that_an_operator_fails_ends_the_run_and_is_compensated(
     assert (cancel["unknown"], cancel["idempotency_key"], len(script.requests)) == (True, booking["key"], 1)
 
 
+def test_failed_tool_ends_the_run_although_another_is_open(agent):
+    agent.orbit("limit", "set", "lookups", "--task", "travel.tool_look_up", "--concurrency", "0")
+    execution, script = agent.begin("sibling", [call("book", "crash"), call("lookUp", "Rome")], "done")
+    execution.redrive(event(execution, "StepSuspended")["step"], action="fail")
+    agent.orbit("limit", "delete", "lookups")
+    with pytest.raises(ExecutionFailed, match="the line has dropped"):
+        execution.result()
+    assert (len(script.requests), len(script.calls("cancel"))) == (1, 1)
+
+
+def test_two_failed_tools_end_the_run(agent):
+    execution, script = agent.begin("both", [call("book", "crash")] * 2, "done")
+    suspended = (it for it in execution.stream() if (it.event or {}).get("type") == "StepSuspended")
+    assert next(suspended) and next(suspended)
+    execution.redrive(action="fail")
+    with pytest.raises(ExecutionFailed, match="the line has dropped"):
+        execution.result()
+    assert (len(script.requests), len(script.calls("cancel"))) == (1, 2)
+
+
 def test_failure_of_a_harmless_tool_reaches_the_model(agent):
     execution, script = agent.begin("harmless", [call("search", "crash")], "done")
     assert result(execution) == "done"
@@ -228,7 +248,16 @@ AI_SDK_RESPONSES = [
     {"content": [{"type": "tool-call", "toolCallId": "1", "toolName": "book", "input": '{"value": "Ritz"}'}]},
     {"content": [{"type": "text", "text": "done"}]},
 ]
+OPENAI_TEXT = {"type": "output_text", "text": "done", "annotations": []}
 MOCKED_RESPONSES = {
+    "openai_agents": [
+        {"output": [{"type": "function_call", "call_id": "1", "name": "book", "arguments": '{"value": "Ritz"}'}]},
+        {
+            "output": [
+                {"type": "message", "id": "2", "role": "assistant", "status": "completed", "content": [OPENAI_TEXT]}
+            ]
+        },
+    ],
     "ai_6": AI_SDK_RESPONSES,
     "ai_7": AI_SDK_RESPONSES,
     "pydantic_ai": [

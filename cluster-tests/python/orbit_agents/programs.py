@@ -9,7 +9,7 @@ from orbit_nodes.sandbox import ENVIRONMENT, ROOT, TIMEOUT, Node, Sandbox, orbit
 
 from .provider import Provider, Script
 
-MODULES = {"pydantic_ai": "orbit_agents.pydantic_agent"}
+MODULES = {"pydantic_ai": "orbit_agents.pydantic_agent", "openai_agents": "orbit_agents.openai_agent"}
 TYPESCRIPT = ROOT / "workers/typescript/dist"
 SCRIPT = str(TYPESCRIPT / "conformance/agent.js")
 ADAPTERS = [*MODULES, "ai_6", "ai_7"]
