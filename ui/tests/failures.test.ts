@@ -85,7 +85,6 @@ test("a form survives a node that goes away and returns", async (t) => {
   await Tab.use(browser, node.url, async (tab) => {
     tab.expectedFailures = /net::ERR_/;
     await tab.open("executions/invoice-1?unit=payment");
-    await tab.group("Workflow graph").waitFor();
     await tab.sees("Times out", tab.region("Unit details"));
     await tab.button("Cancel").click();
     await tab.dialog.getByLabel("Reason").fill("Issued twice");

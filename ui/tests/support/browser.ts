@@ -112,7 +112,12 @@ export class Tab {
 
   /** The keys of the timeline's rows, from the top. */
   timelineKeys() {
-    return this.timeline.locator("[data-row]").evaluateAll((rows) => rows.map((row) => row.ariaLabel));
+    return this.timeline.locator("[data-row]").evaluateAll((rows) => rows.map((row) => row.getAttribute("title")));
+  }
+
+  /** The timeline's row for a unit. */
+  row(key: string) {
+    return this.timeline.getByTitle(key, { exact: true });
   }
 
   region(name: string) {

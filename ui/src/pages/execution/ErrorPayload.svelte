@@ -1,6 +1,7 @@
-<!-- @component An event, an error or its details. A stack trace in it is shown as lines. -->
+<!-- @component An event, an error or its details. A stack trace in it is shown as lines, after the application's frames. -->
 <script lang="ts">
   import Payload from "../../components/Payload.svelte";
+  import Frames from "./Frames.svelte";
 
   type Failure = { error?: Failure; details?: Failure; stack?: unknown } | null | undefined;
 
@@ -11,6 +12,7 @@
 </script>
 
 <div class="stack">
+  <Frames {stack} />
   {#if typeof stack === "string"}<Payload plain value={stack} name="{name}-stack" />{/if}
   {#if hasMore}<Payload {value} {name} />{/if}
 </div>

@@ -1,8 +1,10 @@
-<!-- @component The whole error of a suspended activation, which the explanation shortens, and its remedies. -->
+<!-- @component The whole error of a function's suspended code or step, which the explanation shortens, and its remedies. -->
 <script lang="ts">
   import Loaded from "../../components/Loaded.svelte";
   import type { UnitMessage, UnitSummary } from "../../lib/schemas";
   import ActionButton from "./actions/ActionButton.svelte";
+  import Frames from "./Frames.svelte";
+  import { isActivation } from "./keys";
   import { getRun } from "./run.svelte";
   import { unitRevision } from "./unit/phases";
 
@@ -18,10 +20,13 @@
 <Loaded resource={details}>
   <!-- svelte-ignore a11y_no_noninteractive_tabindex (keyboard users must be able to scroll it) -->
   <pre tabindex="0" role="group" aria-label="Error of the function">{details.data?.summary.error?.message}</pre>
+  <Frames stack={(details.data?.error_details as { stack?: unknown } | null | undefined)?.stack} />
 </Loaded>
 <p>
   {#if unit.error?.code === "FUNCTION_DIVERGED"}
     Restore the code or declare the change, and redrive. During a roll-out, first stop the old workers.
+  {:else if !isActivation(key) && unit.outcome_unknown}
+    The step may have taken effect. Check that, and then retry, resolve or fail it.
   {:else}
     Fix the cause, and redrive.
   {/if}

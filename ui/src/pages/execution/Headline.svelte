@@ -14,7 +14,7 @@
   import { hasFailed, suggestedAction, wasCompensated } from "./actions/rules";
   import { countOpenItems } from "./effects/ledger";
   import FunctionError from "./FunctionError.svelte";
-  import { isActivation, parentOf } from "./keys";
+  import { isActivation, isAddedStep, parentOf } from "./keys";
   import { getRun } from "./run.svelte";
   import { selectUnit } from "./selection.svelte";
   import { isRoutineActivation } from "./steps";
@@ -35,6 +35,7 @@
   const units = $derived(run.explanation.units?.filter((unit) => !isRoutineActivation(unit)) ?? []);
   const first = $derived(units.at(0));
   const activation = $derived(first?.status === "SUSPENDED" && isActivation(first.key) ? first : undefined);
+  const addedStep = $derived(first?.status === "SUSPENDED" && isAddedStep(first.key) ? first : undefined);
   const limit = $derived(run.explanation.limit ?? first?.wait?.limit);
   const action = $derived(superseded_by ? undefined : suggestedAction(run.explanation));
   const items = $derived(countOpenItems(run.id, run.effects.data?.ledgers ?? []));
@@ -73,9 +74,12 @@
     <p class="sentence">
       {#if activation && condition(run.explanation) === "suspended"}
         The function <code>{parentOf(activation.key)}</code> is suspended with {activation.error?.code}.
+      {:else if addedStep && condition(run.explanation) === "suspended"}
+        The step <code>{addedStep.step}</code>{addedStep.label ? ` (${addedStep.label})` : ""} is suspended with
+        {addedStep.error?.code}.
       {:else}{message}{/if}
     </p>
-    {#if activation}<FunctionError unit={activation} />{/if}
+    {#if first && (activation || addedStep)}<FunctionError unit={first} />{/if}
     {#if limit}<AwaitedLimit wait={limit} />{/if}
     {#if first?.wait?.key}<p>
         <span class="muted">Correlation key</span>

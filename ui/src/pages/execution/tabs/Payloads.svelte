@@ -3,6 +3,7 @@
   import Loaded from "../../../components/Loaded.svelte";
   import Payload from "../../../components/Payload.svelte";
   import ErrorPayload from "../ErrorPayload.svelte";
+  import Output from "../Output.svelte";
   import RemotePayload from "../RemotePayload.svelte";
   import { get } from "../../../lib/api";
   import { seesPayloads } from "../../../lib/session.svelte";
@@ -32,7 +33,7 @@
     <div class="card-header"><h2>{error ? "Error" : "Output"}</h2></div>
     <div class="card-body">
       {#if status === "COMPLETED"}
-        <RemotePayload name="output" load={(signal) => run.get("output", {}, signal)} />
+        <RemotePayload name="output" View={Output} load={(signal) => run.get("output", {}, signal)} />
       {:else if error}
         {#key finished_at_ms}<RemotePayload name="error" load={readError} View={ErrorPayload} />{/key}
       {:else}

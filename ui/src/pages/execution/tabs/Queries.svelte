@@ -6,11 +6,13 @@
   import { get, send } from "../../../lib/api";
   import { canCall } from "../../../lib/session.svelte";
   import { getRun } from "../run.svelte";
+  import Published from "./Published.svelte";
   import QueryResult from "./QueryResult.svelte";
 
   const run = getRun();
   const queries = $derived(Object.entries(run.document.data?.queries ?? {}));
   const example = $derived(`steps.${run.document.data?.steps.at(0)?.id ?? "ID"}.status`);
+  const hasFunctions = $derived(Object.keys(run.document.data?.functions ?? {}).length > 0);
   let expression = $state("");
   let request = $state.raw<{ label: string; command: string } & ComponentProps<typeof QueryResult>>();
 
@@ -37,6 +39,7 @@
 {#if !run.isLatest}<Banner tone="info">Queries and expressions always read the latest run.</Banner>{/if}
 <div class="card-grid">
   <div class="stack">
+    {#if canCall("query") && hasFunctions}{#key run.identity}<Published />{/key}{/if}
     {#if canCall("evaluateExpression")}
       <form class="card" onsubmit={evaluate}>
         <div class="card-header"><h2>Evaluate an expression</h2></div>
@@ -61,7 +64,7 @@
         </div>
       </form>
     {/if}
-    {#if canCall("query") && run.document.data}
+    {#if canCall("query") && run.document.data && (queries.length || !hasFunctions)}
       <section class="card">
         <div class="card-header"><h2>Declared queries</h2></div>
         <div class="card-body stack">

@@ -6,10 +6,11 @@
   import { getRun } from "../run.svelte";
 
   interface Props {
+    name?: string;
     load: (signal: AbortSignal) => Promise<{ value?: unknown; omitted?: string[] }>;
   }
 
-  let { load }: Props = $props();
+  let { name = "result", load }: Props = $props();
   const run = getRun();
   // A query that waits for a change would hold a second connection. The page of an earlier run has only its poll.
   const revision = $derived(run.isLatest ? `${run.identity}:${run.revision}` : run.explanation.as_of_ms);
@@ -24,7 +25,7 @@
     {#if omitted?.length}
       <Banner tone="warning">The result is too large to return. Evaluate an expression that selects less.</Banner>
     {:else}
-      <Payload {value} name="result" />
+      <Payload {value} {name} />
     {/if}
   {/snippet}
 </Loaded>

@@ -11,7 +11,8 @@
   const onselect = (step: string) => selectStep(run.steps.find((started) => started.step === step) ?? { step });
 </script>
 
-{#if canCall("workflow")}
+<!-- One box says nothing that the timeline does not. -->
+{#if canCall("workflow") && (run.definitions.size > 1 || run.document.error)}
   <section class="card">
     <div class="card-header"><h2>Graph</h2></div>
     <Loaded resource={run.document}>

@@ -1,4 +1,4 @@
-<!-- @component The run's units in the order in which they began, one page at a time. -->
+<!-- @component The run's units in the order in which they began, one page at a time. A function's form a tree. -->
 <script lang="ts">
   import Loaded from "../../../components/Loaded.svelte";
   import type { SearchUnitsResponse } from "../../../lib/schemas";
@@ -6,8 +6,9 @@
   import { getRun } from "../run.svelte";
   import { isRoutineActivation } from "../steps";
   import RowList from "./RowList.svelte";
-  import { ORDERED_PAGE_SIZE as PAGE_SIZE, type Entry } from "./rows";
+  import { ORDERED_PAGE_SIZE as PAGE_SIZE } from "./rows";
   import type { Scale } from "./scale";
+  import { buildTree } from "./tree";
 
   let { prefix, scale }: { prefix: string; scale: Scale } = $props();
   const run = getRun();
@@ -28,9 +29,7 @@
     return initialOffset ? search(initialOffset, signal) : found;
   });
   const entries = $derived(
-    (page.data?.units ?? [])
-      .filter((unit) => prefix.includes(".@") || !isRoutineActivation(unit))
-      .map((unit): Entry => ({ kind: "unit", id: unit.key, size: 1, depth: 0, unit })),
+    buildTree((page.data?.units ?? []).filter((unit) => prefix.includes(".@") || !isRoutineActivation(unit))),
   );
 </script>
 

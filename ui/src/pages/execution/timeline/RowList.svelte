@@ -25,9 +25,7 @@
   let scrollTop = $state(0);
   const hasSpecs = $derived(entries.some(({ id }) => isAddedStep(id)));
   const rowHeight = $derived(hasSpecs ? TWO_LINES_PX : LINE_PX);
-  const nameLength = $derived(
-    entries.reduce((length, { kind, id }) => Math.max(length, kind === "units" ? 0 : shortKey(id).length), 0),
-  );
+  const nameLength = $derived(entries.reduce((length, entry) => Math.max(length, lengthOf(entry)), 0));
   const total = $derived(rowCount(entries));
   const first = $derived(Math.max(0, Math.min(Math.floor(scrollTop / rowHeight), total - VISIBLE_ROWS)));
   const rows = $derived(sliceRows(entries, first - OVERSCAN, first + VISIBLE_ROWS + OVERSCAN));
@@ -40,6 +38,11 @@
     const { step, unit } = selection;
     untrack(() => reveal(step, unit));
   });
+
+  function lengthOf(entry: Entry): number {
+    if (entry.kind !== "unit" || !entry.title) return entry.kind === "units" ? 0 : shortKey(entry.id).length;
+    return 2 * entry.depth + `${entry.title.name} ${entry.title.detail ?? ""}`.length;
+  }
 
   function reveal(step?: string, key?: string) {
     if (key && rows.some((row) => row.entry.kind === "units" && unitAt(pages.data, row)?.key === key)) return;
@@ -81,7 +84,7 @@
               ontoggle={() => opened?.delete(entry.id) || opened?.add(entry.id)}
             />
           {:else if entry.kind === "unit"}
-            <TimelineRow unit={entry.unit} depth={0} {scale} ordered />
+            <TimelineRow unit={entry.unit} title={entry.title} depth={entry.depth} {scale} ordered />
           {:else}
             {const unit = $derived(unitAt(pages.data, row))}
             {#if unit}<TimelineRow {unit} depth={entry.depth} {scale} />{:else}<div class="placeholder"></div>{/if}

@@ -14,10 +14,13 @@
   import RetryBar from "./RetryBar.svelte";
   import type { Scale } from "./scale";
   import SpecLine from "./SpecLine.svelte";
+  import type { Title } from "./tree";
 
   interface Props {
     step?: StepSummary;
     unit?: UnitSummary;
+    /** Replaces the key. */
+    title?: Title;
     depth: number;
     scale: Scale;
     /** True in the chronological list, where no heading or parent row explains the unit. */
@@ -26,7 +29,7 @@
     ontoggle?: () => void;
   }
 
-  let { step, unit, depth, scale, ordered = false, open = false, ontoggle }: Props = $props();
+  let { step, unit, title, depth, scale, ordered = false, open = false, ontoggle }: Props = $props();
   const run = getRun();
   const group = $derived(step && (step.repeated || !unit) && unitCount(step) ? step : undefined);
   const name = $derived(step?.step ?? unit?.key ?? "");
@@ -43,8 +46,8 @@
   );
 </script>
 
-<div class={["line", { selected, linked }]}>
-  <div class="name" style:padding-left="{6 + Math.min(depth, 5) * 14}px">
+<div class={["line", { selected, linked }]} style:--indent="{Math.min(depth, 5) * 14}px">
+  <div class="name">
     {#if group}
       <button class="icon-button" aria-label="Units of {name}" aria-expanded={open} onclick={ontoggle}>
         <Icon name={open ? "chevron-down" : "chevron-right"} size={14} />
@@ -54,11 +57,16 @@
       class="select mono"
       data-row
       title={name}
-      aria-label={shortKey(name)}
+      aria-label={[title?.name, title?.detail, shortKey(name)].filter(Boolean).join(" ")}
       aria-current={selected}
       onclick={() => (step ? selectStep(step) : selectUnit(name))}
     >
-      {#if scope}<span class="scope muted">{scope}</span>{/if}<span>{label === "@" ? "(code)" : label}</span>
+      {#if title}
+        <span>{title.name}</span>
+        {#if title.detail}<span class="scope detail muted">{title.detail}</span>{/if}
+      {:else}
+        {#if scope}<span class="scope muted">{scope}</span>{/if}<span>{label === "@" ? "(code)" : label}</span>
+      {/if}
     </button>
   </div>
   <div class="state">
@@ -112,6 +120,7 @@
     display: grid;
     grid-template-columns: 24px minmax(0, 1fr);
     align-items: center;
+    padding-left: calc(6px + var(--indent));
   }
   .icon-button {
     z-index: 1;
@@ -137,6 +146,9 @@
   .select span:not(.scope) {
     flex: none;
     max-width: 100%;
+  }
+  .detail {
+    margin-left: 1ch;
   }
   .select span,
   .state small {

@@ -4,11 +4,15 @@ import type { Step } from "../../../graph/document";
 import type { StepSummary, UnitSummary } from "../../../lib/schemas";
 import { COMPENSATE, parentOf } from "../keys";
 import { isRoutineActivation, unitCount } from "../steps";
+import type { Title } from "./tree";
 
 export const ORDERED_PAGE_SIZE = 200;
 
 export type Entry = { id: string; size: number; depth: number } & (
-  { kind: "step"; step: StepSummary } | { kind: "unit"; unit: UnitSummary } | { kind: "units" } | { kind: "heading" }
+  | { kind: "step"; step: StepSummary }
+  | { kind: "unit"; unit: UnitSummary; title?: Title }
+  | { kind: "units" }
+  | { kind: "heading" }
 );
 
 export interface Row {

@@ -11,6 +11,7 @@
   import Disclosure from "../Disclosure.svelte";
   import ErrorPayload from "../ErrorPayload.svelte";
   import { isAddedStep } from "../keys";
+  import Output from "../Output.svelte";
   import RemotePayload from "../RemotePayload.svelte";
   import { getRun } from "../run.svelte";
   import { unitStatus } from "../steps";
@@ -56,6 +57,11 @@
     return revision;
   }
 
+  /** Results come before the facts, so that they need no scrolling. */
+  function isResult(name: PayloadName): boolean {
+    return name === "error_details" || (name === "output" && isAddedStep(key));
+  }
+
   function reloadHeartbeat() {
     run.live.heartbeats.delete(key);
     void details.refresh();
@@ -65,6 +71,26 @@
     return (await run.get<UnitMessage>("unit", { key, only }, signal))[only];
   }
 </script>
+
+{#snippet payloads(data: UnitMessage, selects: (name: PayloadName) => boolean)}
+  {#each PAYLOADS.filter(([name]) => selects(name)) as [name, label] (name)}
+    {const isLive = $derived(name === "heartbeat_details" && run.live.heartbeats.has(key))}
+    {const value = $derived(isLive ? run.live.heartbeats.get(key) : data[name])}
+    {const View = $derived(name === "error_details" ? ErrorPayload : name === "output" ? Output : Payload)}
+    <!-- The input of an inline step stays in its worker. -->
+    {const isUnrecorded = $derived(name === "input" && value === null && isAddedStep(key))}
+    {#if !isLive && data.omitted?.includes(name)}
+      <Disclosure label="{label} (large)">
+        <RemotePayload {name} {View} load={(signal) => readPayload(name, signal)} />
+      </Disclosure>
+    {:else if value !== undefined && !isUnrecorded}
+      <section>
+        <h3>{label}</h3>
+        <View {name} {value} />
+      </section>
+    {/if}
+  {/each}
+{/snippet}
 
 {#if details.error?.code === "NOT_FOUND" && !details.data}
   <p class="muted">
@@ -102,26 +128,11 @@
             />{/each}
         </div>
       {/if}
+      {@render payloads(data, isResult)}
       <UnitFacts {unit} idempotencyKey={data.idempotency_key} />
       {@render children()}
       {#if unit.task_name || unit.child_execution_id || unit.attempt > 1}<Attempts {unit} />{/if}
-      {#each PAYLOADS as [name, label] (name)}
-        {const isLive = $derived(name === "heartbeat_details" && run.live.heartbeats.has(key))}
-        {const value = $derived(isLive ? run.live.heartbeats.get(key) : data[name])}
-        {const View = $derived(name === "error_details" ? ErrorPayload : Payload)}
-        <!-- The input of an inline step stays in its worker. -->
-        {const isUnrecorded = $derived(name === "input" && value === null && isAddedStep(key))}
-        {#if !isLive && data.omitted?.includes(name)}
-          <Disclosure label="{label} (large)">
-            <RemotePayload {name} {View} load={(signal) => readPayload(name, signal)} />
-          </Disclosure>
-        {:else if value !== undefined && !isUnrecorded}
-          <section>
-            <h3>{label}</h3>
-            <View {name} {value} />
-          </section>
-        {/if}
-      {/each}
+      {@render payloads(data, (name) => !isResult(name))}
       <section>
         <h3>Command line</h3>
         <div class="stack commands">
