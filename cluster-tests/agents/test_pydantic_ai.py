@@ -146,7 +146,7 @@ async def test_replay_ignores_generated_defaults_and_counts_the_turns_of_two_run
 
     async def code(prompt):
         await agent.run(prompt)
-        await current_function_context().sleep("pause", "1ms")
+        await OrbitDurability.from_agent(agent).durable_sleep(0.001)
         return await agent.run(prompt)
 
     assert (await case.run(code), len(case.script.requests)) == ("done", 4)
@@ -205,6 +205,11 @@ async def test_unsupported_feature_is_named_before_any_step(case, mistake):
     error = await case.error(lambda prompt: agent.run(prompt, toolsets=toolsets), "StepAttemptFailed")
     assert ("unknown option 'retries'" if mistake == "option" else "FunctionToolset") in error["message"]
     assert not case.script.requests
+
+
+async def test_plain_function_as_instructions_is_refused(case):
+    error = await case.error(case.agent("done", instructions=lambda: "Be brief.").run, "StepAttemptFailed")
+    assert (error["code"], case.script.requests) == ("FUNCTION_INVALID", [])
 
 
 def test_unsupported_version_is_named(monkeypatch):

@@ -24,7 +24,7 @@ def main() -> None:
     for name in ("--seed", "--turns"):
         parser.add_argument(name, type=int, required=True)
     options = parser.parse_args()
-    figures = {}
+    figures: dict[str, Any] = {}
     for adapter in ADAPTERS:
         with tempfile.TemporaryDirectory(prefix="orbit-long-agents-") as directory, Sandbox(Path(directory)) as sandbox:
             program = Program(adapter, sandbox, sandbox.dev(cluster_shards=1), sandbox.serve(Provider()))
