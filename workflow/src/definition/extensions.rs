@@ -42,6 +42,20 @@ impl Definition {
     }
 }
 
+impl Step {
+    /// True if any expression matches. With `calls` false, those of a call, a timer or a compensation do not count.
+    pub(crate) fn has_expression(&self, calls: bool, matches: &dyn Fn(&Expression) -> bool) -> bool {
+        let probe: Probe<'_> = &|expression| matches(expression).then_some("");
+        if calls {
+            return self.extension(probe).is_some();
+        }
+        let decides = matches!(self.kind, Kind::Await(_) | Kind::Compute(_) | Kind::Steps(_));
+        first(probe, &[&self.when, &self.for_each, &self.repeat]).is_some()
+            || decides && self.kind.extension(probe).is_some()
+            || self.on_failure.iter().filter_map(|rule| rule.when.as_ref()).any(matches)
+    }
+}
+
 /// Finds one kind of extension in an expression.
 type Probe<'p> = &'p dyn Fn(&Expression) -> Option<&str>;
 

@@ -189,7 +189,7 @@ fn search(seed: u64, results: &Arc<Mutex<Results>>) {
 #[test]
 fn earlier_findings_stay_fixed() {
     let results = Arc::new(Mutex::new(Results::default()));
-    for seed in [101_935, 102_901, 110_134, 201_707, 205_591, 300_442, 401_976] {
+    for seed in [101_935, 102_901, 110_134, 201_707, 205_591, 300_442, 401_976, 504_229] {
         search(seed, &results);
     }
     assert_eq!(results.lock().unwrap().violations, BTreeMap::new());

@@ -11,6 +11,7 @@ use crate::decide::facts::Facts;
 use crate::decide::position::Node;
 use crate::decide::work_queue::WorkQueue;
 use crate::definition::Kind;
+use crate::definition::extras::StepRef;
 use crate::event::working::{Event, Recorded};
 use crate::expression::Expression;
 use crate::function::{function_of, is_activation};
@@ -102,6 +103,13 @@ impl Replay<'_> {
         if (self.fate)(key) != Fate::Discarded && has_hidden_change(&old, &new, key, &recorded.event) {
             return Err(format!("`{key}` has a condition or a key that reads a corrected value{}", advice(key)));
         }
+        let is_changed = |step: StepRef<'_>| step.step.has_expression(true, &|it| reads_change(&old, &new, it));
+        if (self.fate)(key) == Fate::Finished
+            && is_kept_behind_open_step(&old, key)
+            && new.lookup(key).is_some_and(is_changed)
+        {
+            self.outdated.insert(key.into());
+        }
         let mut nodes = Vec::from_iter(key::chain(key).map(Node::of));
         nodes.dedup();
         for node in nodes.iter().rev() {
@@ -173,13 +181,7 @@ fn has_hidden_change(old: &Facts<'_>, new: &Facts<'_>, key: &str, event: &Event)
     let correlation_key = |facts: &Facts<'_>| {
         step.extras.correlation_key.as_ref().map(|template| facts.with_walk(|walk| walk.evaluate_key(key, template)))
     };
-    let member = |facts: &Facts<'_>, name: &str| facts.input().map(Payload::value)?.get(name).cloned();
-    let reads_change = |condition: &Expression| {
-        let references = condition.references();
-        let mut members = references.input_members.keys().peekable();
-        references.variables.contains_key("input")
-            && (members.peek().is_none() || members.any(|name| member(old, name) != member(new, name)))
-    };
+    let reads_change = |condition: &Expression| reads_change(old, new, condition);
     let is_kept = old.state.head.started_at_ms.is_none();
     let has_changed_condition = || match (&step.step.kind, event) {
         (Kind::Await(wait), _) if is_wait => wait.accept.iter().chain(&wait.until).any(reads_change),
@@ -188,7 +190,22 @@ fn has_hidden_change(old: &Facts<'_>, new: &Facts<'_>, key: &str, event: &Event)
         }
         _ => false,
     };
-    is_wait && correlation_key(old) != correlation_key(new) || is_kept && has_changed_condition()
+    is_wait && correlation_key(old) != correlation_key(new)
+        || is_kept && has_changed_condition()
+        || is_kept_behind_open_step(old, key) && step.step.has_expression(false, &reads_change)
+}
+
+/// The rules do not reach a kept unit before the steps that its rerun repeats, so the replay cannot decide it.
+fn is_kept_behind_open_step(facts: &Facts<'_>, key: &str) -> bool {
+    facts.state.head.started_at_ms.is_none() && facts.waits_behind_kept_steps(key)
+}
+
+fn reads_change(old: &Facts<'_>, new: &Facts<'_>, expression: &Expression) -> bool {
+    let member = |facts: &Facts<'_>, name: &str| facts.input().map(Payload::value)?.get(name).cloned();
+    let references = expression.references();
+    let mut members = references.input_members.keys().peekable();
+    references.variables.contains_key("input")
+        && (members.peek().is_none() || members.any(|name| member(old, name) != member(new, name)))
 }
 
 fn refusal(key: &str, before: Option<&Event>, after: Option<&Event>) -> String {
