@@ -5,7 +5,7 @@ import difflib
 import sys
 from pathlib import Path
 
-from . import binary, command_tree, commands, settings
+from . import binary, command_tree, commands, descriptions, settings
 from .api import Api
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -20,6 +20,7 @@ def generate(orbit: Path) -> dict[str, str]:
     server = next(command for command in tree if command.words == ("server",))
     keys = settings.by_key(server.options)
     api = Api(binary.openapi_document(orbit))
+    descriptions.check(api, tree)
     return {
         "commands.md": commands.render(tree, keys.values()),
         "settings.md": settings.render(keys),

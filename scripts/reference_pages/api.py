@@ -14,7 +14,7 @@ ROUTES_INTRODUCTION = """This page lists every HTTP route with its permission, p
 that may be absent. [The API](../api.md) describes conventions, behaviour, and the errors that any route can return.
 Admins may call every route, and some requests need [a second permission](../permissions.md)."""
 OBJECTS_INTRODUCTION = """These objects are nested in others, or shared by several [routes](routes.md). `?` marks a
-field that may be absent. [The API](../api.md) explains the fields that have no description here."""
+field that may be absent. [The API](../api.md) describes conventions and behaviour."""
 # OpenAPI gives an operation one response shape, so the document requires these inputs although a node does not.
 OPTIONAL_PARAMETERS = {"form"}
 OPTIONAL_FIELDS = {"PollRequest": "max_tasks", "BatchBody": "filter"}
