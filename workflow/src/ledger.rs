@@ -7,12 +7,14 @@
 //! - `scopes`: which blocks and steps are open, closing or given up
 //! - `fold`: the fold itself; `effects`, `signals`: the states and open items that follow from it
 //! - `collected`: the signals that a function keeps although their block was stopped
+//! - `overtaken`: the signals that a function has passed over
 //! - `trigger`: the events after which a run may have an open item
 
 mod collected;
 mod effects;
 mod fold;
 mod note;
+mod overtaken;
 mod scopes;
 mod signals;
 mod trigger;
@@ -135,7 +137,7 @@ named! {
         FailedUndo = "failed_undo",
         /// A success arrived after its compensation was sent.
         LateSuccess = "late_success",
-        /// The run went on without a signal that it had taken.
+        /// The run went on without a signal that it had taken or passed over.
         DroppedSignal = "dropped_signal",
         /// A rerun was cancelled, and nothing has taken its place.
         CancelledRerun = "cancelled_rerun",

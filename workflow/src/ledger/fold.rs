@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use super::collected::CollectedSignals;
+use super::overtaken::AwaitedNames;
 use super::scopes::Scopes;
 use super::signals::is_redelivery;
 use super::stored_notes;
@@ -86,6 +87,7 @@ pub struct LedgerFold {
     pub(super) undos: BTreeMap<Key, Undo>,
     pub(super) signals: BTreeMap<Seq, Signal>,
     pub(super) collected: CollectedSignals,
+    pub(super) awaited: AwaitedNames,
     pub(super) scopes: Scopes,
     /// The end handlers that were started after a failure, a cancel or a timeout.
     pub(super) failure_handlers: Vec<Key>,
@@ -117,6 +119,7 @@ impl LedgerFold {
         }
         self.apply_to_run(&recorded.event);
         self.collected.apply(&recorded.event, recorded.seq);
+        self.awaited.apply(&recorded.event, recorded.seq, &self.signals);
         self.scopes.apply(&recorded.event, recorded.seq, recorded.timestamp_ms);
     }
 

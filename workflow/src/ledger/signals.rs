@@ -15,6 +15,7 @@ pub(super) fn is_redelivery(dedup_id: Option<&str>) -> bool {
 
 impl LedgerFold {
     pub(super) fn add_signals(&self, ledger: &mut Ledger) {
+        let overtaken = (self.status == RunStatus::Completed).then(|| self.awaited.overtaken(&self.signals));
         for (&seq, signal) in &self.signals {
             let stop = signal.receiver.as_deref().and_then(|receiver| self.stop_around(receiver));
             let is_stopped = |scope: &str| self.scopes.stop_of(scope).is_some();
@@ -58,7 +59,14 @@ impl LedgerFold {
                     let item = Item::new(ItemKind::DroppedSignal, &Key::root(), since, message);
                     ledger.items.push(Item { signal: Some(seq), ..item });
                 }
-                None => {}
+                None => {
+                    let later = overtaken.as_ref().and_then(|overtaken| overtaken.get(&seq));
+                    ledger.items.extend(later.map(|later| {
+                        let message = format!("The signal {} was not taken, but a later {later} was", signal.name);
+                        let item = Item::new(ItemKind::DroppedSignal, &Key::root(), self.last, message);
+                        Item { signal: Some(seq), ..item }
+                    }));
+                }
             }
             ledger.signals.push(SignalRow {
                 seq,

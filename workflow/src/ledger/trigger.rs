@@ -24,6 +24,7 @@ pub fn may_open_item(event: &Event, facts: &Facts<'_>) -> bool {
         Event::WorkflowCancelled(_) => {
             !facts.definition.signals.is_empty() && facts.state.head.cancel.as_deref().is_some_and(is_by_limit)
         }
+        Event::WorkflowCompleted(event) => event.unconsumed_signals > 0 && !facts.extras.functions.is_empty(),
         Event::StaleResultIgnored(event) => event.outcome == ResultKind::Success,
         Event::StepAttemptFailed(event) => event.error.has_left_work(),
         Event::StepFailed(_) | Event::StepCancelled(_) => {

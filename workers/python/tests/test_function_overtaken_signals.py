@@ -1,0 +1,57 @@
+"""A function that completes past a signal which was sent earlier."""
+
+import asyncio
+
+import pytest
+from orbit_sdk import api
+from test_function_signals import A, B, park
+
+
+async def with_listener(_, ctx):
+    items = []
+
+    async def listen():
+        while True:
+            items.append(await ctx.wait_for_signal("item", A))
+
+    asyncio.create_task(listen())
+    await ctx.wait_for_signal("close", B)
+    return list(items)
+
+
+async def with_close_first(_, ctx):
+    items = []
+    while (first := await ctx.race("next", ctx.wait_for_signal("close", B), ctx.wait_for_signal("item", A))).value:
+        items.append(first.value)
+    return items
+
+
+async def in_sequence(_, ctx):
+    item = await ctx.wait_for_signal("item", A)
+    await ctx.wait_for_signal("close", B)
+    return [item]
+
+
+async def send_burst(app, code):
+    """Returns the result, and the messages of the open items. Only the last signal follows the closing one."""
+    await park(app, code)
+    for name, payload in [("a", 1), ("a", 2), ("a", 3), ("a", 4), ("b", 0), ("a", 5)]:
+        await app.execution.signal(name, payload)
+    taken = await app.resume(code, A, B)
+    effects = await app.client.stub.GetEffects(api.GetEffectsRequest(execution_id=app.execution.id))
+    return taken, [item.message for item in effects.ledgers[0].open_items]
+
+
+@pytest.mark.parametrize("code", [with_listener, with_close_first])
+async def test_each_overtaken_signal_is_listed(app, code):
+    taken, messages = await send_burst(app, code)
+    assert taken in ([1], [1, 2], [1, 2, 3])
+    assert messages == ["The signal a was not taken, but a later b was"] * (4 - len(taken))
+    listed = api.ListExecutionsRequest(workflow=app.name, problem="dropped_signal")
+    async with asyncio.timeout(30):
+        while not (await app.client.stub.ListExecutions(listed)).executions:
+            await asyncio.sleep(0.02)
+
+
+async def test_surplus_signal_of_an_earlier_wait_is_not_listed(app):
+    assert await send_burst(app, in_sequence) == ([1], [])

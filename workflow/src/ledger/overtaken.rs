@@ -1,0 +1,55 @@
+//! The signals that a function has left in the buffer although it has taken a later one.
+//!
+//! A wait takes only signals of its own name, so a `close` can overtake the `item` signals that were sent before it.
+
+use std::collections::{BTreeMap, HashMap};
+
+use super::fold::Signal;
+use crate::event::Seq;
+use crate::event::working::Event;
+use crate::function::is_added;
+use crate::function::spec::StepSpec;
+
+/// The period in which a run has waited for each signal name.
+#[derive(Clone, Debug, Default)]
+pub(super) struct AwaitedNames {
+    /// The event that added a function's first wait.
+    first: HashMap<String, Seq>,
+    /// The last event that added a wait, or in which one took a signal.
+    last: HashMap<String, Seq>,
+}
+
+impl AwaitedNames {
+    pub(super) fn apply(&mut self, event: &Event, seq: Seq, signals: &BTreeMap<Seq, Signal>) {
+        let name = match event {
+            Event::StepAdded(added) if added.spec.as_str().contains("returns_signal") => {
+                let spec = serde_json::from_str::<StepSpec>(added.spec.as_str()).ok();
+                let Some(wait) = spec.filter(|spec| spec.returns_signal) else { return };
+                self.first.entry(wait.target.clone()).or_insert(seq);
+                Some(wait.target)
+            }
+            Event::SignalConsumed(consumed) => signals.get(&consumed.signal_seq).map(|signal| signal.name.clone()),
+            _ => None,
+        };
+        self.last.extend(name.map(|name| (name, seq)));
+    }
+
+    /// The overtaken signals, each with the name of a later one that a function has taken. A signal is only a surplus
+    /// one if the run was done with its name before it began to wait for the other.
+    pub(super) fn overtaken<'a>(&self, signals: &'a BTreeMap<Seq, Signal>) -> HashMap<Seq, &'a str> {
+        let mut overtaken = HashMap::new();
+        // Among the later signals that were taken, the name that was awaited first.
+        let mut earliest: Option<(Seq, &str)> = None;
+        for (&seq, signal) in signals.iter().rev() {
+            if let Some(receiver) = &signal.receiver {
+                let awaited = self.first.get(&signal.name).filter(|_| is_added(receiver));
+                earliest = earliest.into_iter().chain(awaited.map(|&first| (first, signal.name.as_str()))).min();
+            } else if let Some((first, name)) = earliest
+                && self.last.get(&signal.name).is_none_or(|&last| last > first)
+            {
+                overtaken.insert(seq, name);
+            }
+        }
+        overtaken
+    }
+}
