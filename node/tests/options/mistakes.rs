@@ -43,6 +43,7 @@ fn time_in_seconds_changes_nothing_and_a_list_warns() {
     );
     let period = json!({"from": SECONDS.to_string(), "to": "2021-01-01T00:00:00Z"});
     assert_says(shop.send("schedules/s/backfill", period).text(), "Unix seconds");
+    shop.post("schedules/s/backfill", json!({"from": "1970-06-01T00:00:00Z", "to": "1971-01-01T00:00:00Z"}));
     assert_eq!(shop.ids("status=RUNNING"), ["o"]);
     shop.run("cancel --yes --filter since=0");
     shop.ends("o", "CANCELLED");

@@ -77,6 +77,12 @@ pub(super) fn time(field: &str, ms: u64) -> Result<u64> {
     time_mistake(field, ms).map_or(Ok(ms), refused)
 }
 
+/// Parses the time of a request that changes something. Only a number can have the wrong unit.
+pub(super) fn time_text(field: &str, text: &str) -> Result<u64> {
+    let ms = super::filter::time_ms(field, text)?;
+    if text.parse::<u64>().is_ok() { time(field, ms) } else { Ok(ms) }
+}
+
 /// Validates the id of an existing execution. The length limit is higher than for new ids, because generated child ids
 /// can be longer.
 pub(super) fn known_id(id: &str) -> Result<()> {

@@ -6,8 +6,7 @@ use tokio::sync::oneshot;
 
 use super::backups::target;
 use super::bootstrap::{Command, EmptyNode, RestoreRequest, unavailable};
-use crate::api::filter::time_ms;
-use crate::api::{Registry, Service};
+use crate::api::{Registry, Service, validate};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
 use crate::operation::{Payloads, Permission, Spec};
@@ -57,7 +56,7 @@ pub(super) fn register_without_data(registry: &mut Registry<EmptyNode>) {
 }
 
 async fn select(settings: &BackupSettings, request: &pb::RestoreClusterRequest) -> Result<Selection> {
-    let at_ms = request.at.as_deref().map(|at| crate::api::validate::time("at", time_ms("at", at)?)).transpose()?;
+    let at_ms = request.at.as_deref().map(|at| validate::time_text("at", at)).transpose()?;
     let catalog = Catalog(settings.target(target(&request.target))?);
     Ok(catalog.select(request.backup_id.as_deref(), request.cluster.as_deref(), at_ms).await?)
 }

@@ -6,7 +6,7 @@ use orbit_wire::api as pb;
 
 use super::executions::PAGE_SIZE;
 use crate::access::audit::Change;
-use crate::api::{Registry, Service, filter, validate};
+use crate::api::{Registry, Service, validate};
 use crate::auth::Right;
 use crate::error::{Code, Error, Result};
 use crate::grpc;
@@ -196,8 +196,7 @@ async fn trigger(service: Service, request: pb::TriggerScheduleRequest) -> Resul
 }
 
 async fn backfill(service: Service, request: pb::BackfillScheduleRequest) -> Result<pb::BackfillScheduleResponse> {
-    let time_ms = |field, text| validate::time(field, filter::time_ms(field, text)?);
-    let period = time_ms("from", &request.from)?..time_ms("to", &request.to)?;
+    let period = validate::time_text("from", &request.from)?..validate::time_text("to", &request.to)?;
     let live = if request.keep_live() { LiveOccurrences::Keep } else { LiveOccurrences::BufferOne };
     let id = &request.schedule_id;
     let queued = service.engine().backfill_schedule_with(id, period, live, &|name| service.sees(name)).await;
