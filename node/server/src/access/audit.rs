@@ -201,6 +201,8 @@ impl AuditLog {
     pub(super) fn write(&self, origin: &Origin<'_>, change: &Change, outcome: &str) {
         if self.logs_all || ALWAYS_LOGGED.contains(&change.action) || (change.action == READ && self.file.is_none()) {
             log(origin, change, outcome);
+        } else {
+            log_activity(change, outcome);
         }
         let Some(file) = &self.file else { return };
         let record = json_line(origin, change, outcome);
@@ -234,6 +236,22 @@ fn json_line(origin: &Origin<'_>, change: &Change, outcome: &str) -> String {
     let fields =
         fields.map(|(name, value)| (name, value.as_str().map_or_else(|| value.clone(), |text| cut(text).into())));
     format!("{}\n", Value::from_iter(fields))
+}
+
+/// A short line for a developer's terminal. It is off unless the log level names its target.
+fn log_activity(change: &Change, outcome: &str) {
+    tracing::info!(
+        target: "orbit::activity",
+        execution = change.execution_id.as_deref().map(cut),
+        workflow = change.workflow.as_deref().map(cut),
+        version = change.version.as_deref().map(cut),
+        signal = change.signal.as_deref().map(cut),
+        schedule = change.schedule_id.as_deref().map(cut),
+        dry_run = change.dry_run.then_some(true),
+        refused = (outcome != "DONE").then_some(outcome),
+        "{}",
+        change.action
+    );
 }
 
 fn log(origin: &Origin<'_>, change: &Change, outcome: &str) {

@@ -81,11 +81,14 @@ pub(crate) fn level(new: Option<&str>) -> Result<String> {
     Ok(level.clone())
 }
 
-/// Libraries whose logging is reduced, unless the configured level names them. openraft logs every election, every
+/// Targets whose logging is reduced, unless the configured level names them. openraft logs every election, every
 /// missed heartbeat, and errors during a clean shutdown. OpenTelemetry logs every failed export and the collector's
-/// response bodies.
-const QUIET: [(&str, &str); 2] =
-    [("openraft", ",openraft=error,openraft::raft::raft_inner=off"), ("opentelemetry", ",opentelemetry=off")];
+/// response bodies. `orbit::activity` has a line for every request that changes something.
+const QUIET: [(&str, &str); 3] = [
+    ("openraft", ",openraft=error,openraft::raft::raft_inner=off"),
+    ("opentelemetry", ",opentelemetry=off"),
+    ("orbit::activity", ",orbit::activity=off"),
+];
 
 fn filter(level: &str) -> Option<EnvFilter> {
     let quiet: String = QUIET.iter().filter(|(name, _)| !level.contains(name)).map(|(_, quiet)| *quiet).collect();

@@ -8,6 +8,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 
 pub(crate) const OVERVIEW: &str = "\
 Examples:
+  orbit new shop --language python   # create a project
   orbit dev                          # run a local node
   orbit deploy order.yaml            # register a workflow
   orbit start order --input '{}'     # start an execution and print its id
@@ -154,6 +155,7 @@ pub(crate) fn with_tip(mut error: clap::Error, line: &[OsString]) -> clap::Error
     let applies = |word: &String| word.starts_with('-') || line.get(1).is_some_and(|command| command == word.as_str());
     let command = line.get(1).and_then(|command| command.to_str()).unwrap_or_default();
     let word = word.filter(|_| is_unknown).map(ToString::to_string).filter(applies);
+    keep_close_commands(&mut error);
     if let Some(tip) = word.and_then(|word| tip(command, &word)) {
         error.remove(ContextKind::SuggestedSubcommand);
         error.remove(ContextKind::SuggestedArg);
@@ -162,9 +164,23 @@ pub(crate) fn with_tip(mut error: clap::Error, line: &[OsString]) -> clap::Error
     error
 }
 
+/// Clap also suggests commands that only share some letters with the word, such as `delete` for `generate`.
+fn keep_close_commands(error: &mut clap::Error) {
+    let Some(word) = error.get(ContextKind::InvalidSubcommand).map(ToString::to_string) else { return };
+    let Some(ContextValue::Strings(mut names)) = error.remove(ContextKind::SuggestedSubcommand) else { return };
+    let edits_max = (word.len() / 3).clamp(1, 2);
+    names.retain(|name| {
+        name.starts_with(&word) || word.starts_with(name) || strsim::osa_distance(name, &word) <= edits_max
+    });
+    if !names.is_empty() {
+        error.insert(ContextKind::SuggestedSubcommand, ContextValue::Strings(names));
+    }
+}
+
 fn tip(command: &str, word: &str) -> Option<&'static str> {
     Some(match word {
         "get" => "`orbit get` takes executions, workflows, workers, queues, nodes or an execution id",
+        "generate" | "scaffold" | "template" => "`orbit new NAME --language python` creates a project",
         "create" | "run" | "submit" | "register" | "workflow" => {
             "`orbit deploy FILE` registers a workflow, `orbit workflows` lists them, and `orbit start NAME` starts one"
         }

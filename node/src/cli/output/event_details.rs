@@ -29,15 +29,15 @@ pub(crate) fn details(recorded: &Recorded) -> String {
         Event::StepSucceeded(e) => e.reply_to.as_ref().map(|to| format!("reply to {to}")).unwrap_or_default(),
         Event::WorkflowRedriven(e) if e.input.is_some() => "with a corrected input".to_owned(),
         Event::ItemCorrected(e) if e.item.is_none() => "removed from the list".to_owned(),
-        Event::StepFailed(e) => e.error.message.clone(),
-        Event::StepSuspended(e) => e.error.message.clone(),
+        Event::StepFailed(e) => message(&e.error),
+        Event::StepSuspended(e) => message(&e.error),
         Event::CompensationFailed(e) => e.error.message.clone(),
-        Event::WorkflowFailed(e) => e.error.message.clone(),
+        Event::WorkflowFailed(e) => message(&e.error),
         Event::StepClosing(e) => e.error.as_ref().map(failed).unwrap_or_default(),
-        Event::HandlerFinished(e) => e.error.as_ref().map(|error| error.message.clone()).unwrap_or_default(),
+        Event::HandlerFinished(e) => e.error.as_ref().map(message).unwrap_or_default(),
         Event::HandlerStarted(e) => e.failure.as_ref().map_or_else(String::new, |failure| {
             let code = failure.code.as_deref().unwrap_or_default();
-            let text = both(code, failure.message.as_deref().unwrap_or_default());
+            let text = both(code, &wording::error_message(code, failure.message.as_deref().unwrap_or_default()));
             both(failure.reason.as_str(), &text)
         }),
         Event::RetryScheduled(e) => format!("in {}", case::duration(e.delay_ms)),
@@ -52,7 +52,11 @@ pub(crate) fn details(recorded: &Recorded) -> String {
 }
 
 fn failed(error: &TaskError) -> String {
-    both(&error.code, &error.message)
+    both(&error.code, &message(error))
+}
+
+fn message(error: &TaskError) -> String {
+    wording::error_message(&error.code, &error.message)
 }
 
 /// Joins two texts as `first: second`. If one is empty, returns only the other.

@@ -232,6 +232,10 @@ const FILE_TEXTS: &[(&str, &str)] = &[
     ("the contract declares no `{}`, so this reads null{}", "the schema has no `{}`, so this is null{}"),
     ("`${` without its `}`", "`${` has no closing `}`"),
     ("ends where {} is expected", "the expression is incomplete: expected {}"),
+    (
+        "`depends_on` is only allowed in a normal form (with `ir_version`); use `after`",
+        "a step has no `depends_on`; list the steps that it waits for under `after`",
+    ),
     ("a string that does not end", "this string has no closing quote"),
     ("a number ends where a name begins", "a number is directly followed by a letter"),
     ("a number beyond a double", "this number is too large for a double"),
@@ -273,6 +277,14 @@ pub(crate) fn file_message(text: &str) -> String {
     match selected() {
         Wording::Released => text.to_owned(),
         Wording::Plain => reword(text, FILE_TEXTS),
+    }
+}
+
+/// Converts the message of an error in a run to the selected wording. Histories keep the released text.
+pub(crate) fn error_message(code: &str, message: &str) -> String {
+    match message.strip_prefix("no ").filter(|_| code == "AWAIT_TIMEOUT" && is_for_terminal()) {
+        Some(signals) => format!("timed out waiting for the signal {signals}"),
+        None => message.to_owned(),
     }
 }
 

@@ -6,7 +6,7 @@ use orbit_client::responses::State;
 use orbit_client::{Call, Client, Response};
 
 use crate::cli::Error;
-use crate::cli::output::Output;
+use crate::cli::output::{Output, wording};
 
 /// Timeout of one long poll.
 const WAIT: Duration = Duration::from_secs(60);
@@ -59,7 +59,7 @@ pub(crate) fn require_completed(state: &State) -> Result<(), Error> {
     }
     let why = state.error.as_ref().map(|error| match error.message.as_str() {
         "" => format!(" with {}", error.code),
-        message => format!(" with {}: {message}", error.code),
+        message => format!(" with {}: {}", error.code, wording::error_message(&error.code, message)),
     });
     let why = why.or_else(|| state.cancel_reason.as_ref().map(|reason| format!(" ({reason})")));
     let (id, status) = (state.execution_id.clone(), state.status.clone());

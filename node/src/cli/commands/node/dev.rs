@@ -15,8 +15,16 @@ use crate::cli::Error;
 use crate::cli::args::remote::DEFAULT_ADDRESS;
 use crate::cli::output::{Output, wording};
 
+/// The options that the help shows.
+const MAIN_OPTIONS: [&str; 8] =
+    ["config", "insecure_listen", "nodes", "watch", "data_dir", "http.listen", "grpc.listen", "log.level"];
+
+/// The log on a terminal: warnings, the requests that change something, and the deployments of `--watch`.
+const TERMINAL_LOG_LEVEL: &str = "warn,orbit::activity=info,orbit::audit=info,orbit_node::cli=info";
+
 /// Run a standalone development node, with its data in ./.orbit.
 #[derive(Debug, clap::Args)]
+#[command(mut_args(hide_unless_main), after_help = "It also takes all the settings that `orbit server --help` lists.")]
 pub(crate) struct Dev {
     /// Configuration file (TOML).
     #[arg(long, value_name = "FILE")]
@@ -34,6 +42,13 @@ pub(crate) struct Dev {
     flags: Flags,
 }
 
+fn hide_unless_main(option: clap::Arg) -> clap::Arg {
+    if MAIN_OPTIONS.contains(&option.get_id().as_str()) {
+        return option;
+    }
+    option.hide_short_help(true).hide_long_help(true)
+}
+
 impl Dev {
     pub(crate) fn run(&self, output: &mut Output) -> Vec<Error> {
         deferred::start();
@@ -43,7 +58,11 @@ impl Dev {
     }
 
     fn serve(&self, output: &mut Output) -> Result<(), Error> {
-        let environment = environment();
+        let mut environment = environment();
+        // The variable would override a level in the file.
+        if wording::is_for_terminal() && self.config.is_none() {
+            environment.entry("ORBIT_LOG_LEVEL".to_owned()).or_insert_with(|| TERMINAL_LOG_LEVEL.to_owned());
+        }
         let mut config = NodeConfig::load(self.config.as_deref(), &environment, &self.flags)?;
         // Enable the HTTP task by default, because the person who deploys workflows also runs this node.
         config.http_task_enabled.get_or_insert(true);
@@ -90,8 +109,10 @@ fn print_banner(
     if let Some(address) = webhooks {
         output.line(format_args!("  hooks   {scheme}://{address}/hooks/"));
     }
-    output.line(format_args!("  health  http://{}/readyz", at.health));
-    output.line(format_args!("  metrics http://{}/metrics", at.health));
+    if !wording::is_for_terminal() {
+        output.line(format_args!("  health  http://{}/readyz", at.health));
+        output.line(format_args!("  metrics http://{}/metrics", at.health));
+    }
     let is_local = [at.http, at.grpc].iter().all(|address| address.ip().to_canonical().is_loopback());
     output.line(match (config.security.has_credentials(), is_local) {
         (true, _) => wording::dev_authenticated(),
@@ -99,7 +120,7 @@ fn print_banner(
         (false, false) => wording::dev_exposed(),
     });
     finish_banner(config, at.http, watched, output);
-    if !config.security.has_credentials() {
+    if !config.security.has_credentials() && !wording::is_for_terminal() {
         tracing::info!(node = config.node_name, cluster = config.cluster_name, http = %at.http, grpc = %at.grpc,
             "authentication is off");
     }

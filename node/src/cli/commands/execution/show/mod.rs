@@ -207,7 +207,7 @@ fn print_facts(output: &mut Output, state: &State, notes: &RunNotes, payload_max
         output.line(format_args!("trace     {trace_id}"));
     }
     if let Some(ErrorSummary { code, message }) = &state.error {
-        output.line(format_args!("error     {code} {message}"));
+        output.line(format_args!("error     {code} {}", wording::error_message(code, message)));
     }
     for (what, value) in [("input", &state.input), ("output", &state.output)] {
         let Some(json) = value.as_deref().map(RawValue::get) else { continue };
@@ -303,7 +303,8 @@ fn row(key: String, unit: Unit, created_at_ms: u64) -> Vec<String> {
     // Show the deadline only for a unit that has not finished.
     let deadline = unit.deadline_ms.filter(|_| unit.finished_at_ms.is_none()).map(after).unwrap_or_default();
     let attempt = if unit.attempt > 1 { unit.attempt.to_string() } else { String::new() };
-    let error = unit.error.map(|ErrorSummary { code, message }| format!("{code} {message}")).unwrap_or_default();
+    let describe = |ErrorSummary { code, message }| format!("{code} {}", wording::error_message(&code, &message));
+    let error = unit.error.map(describe).unwrap_or_default();
     vec![key, unit.status, attempt, unit.worker_id.unwrap_or_default(), when, deadline, error]
 }
 
