@@ -1,5 +1,6 @@
 name: signup
 version: 1.0.0
+stable_keys: true  # a start that is repeated with the same id creates no second account
 input:
   type: object
   required: [email]

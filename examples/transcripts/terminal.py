@@ -17,7 +17,7 @@ MOCK_PORT = "8099"
 GRPC_ADDRESS = "127.0.0.1:7401"
 STOP_LAST_JOB = "kill $! && wait $!"
 # These commands change nothing, so they can be repeated until the node has reached the state that the page shows.
-READ = re.compile(r"orbit (show|list|query|eval|limit show) |cat \w")
+READ = re.compile(r"orbit (show|list|query|eval|workflows|limit show)\b|cat \w")
 
 
 def can_change(command: str) -> bool:
@@ -26,13 +26,15 @@ def can_change(command: str) -> bool:
 
 
 class Terminal:
-    def __init__(self, sandbox: Sandbox, examples: Path, node: Node, variables: Variables = None) -> None:
+    def __init__(self, sandbox: Sandbox, examples: Path | None, node: Node, variables: Variables = None) -> None:
         self._sandbox = sandbox
         self._extra_variables = variables or {}
         self._node = node
         self._port = str(sandbox.port + 50)
         self._jobs: list[Process] = []
-        for file in examples.iterdir():
+        self.directory = sandbox.directory
+        self.timeout_s = TIMEOUT
+        for file in examples.iterdir() if examples else ():
             if file.is_file():
                 sandbox.write(file.name, self._localize(file.read_text()))
         (sandbox.directory / "bin").mkdir()
@@ -46,11 +48,14 @@ class Terminal:
             self._jobs[-1].terminate()
             self._jobs[-1].wait(TIMEOUT)
             return lambda: ""
+        if re.fullmatch(r"cd \w+", command):
+            self.directory /= command.removeprefix("cd ")
+            return lambda: ""
         if command.startswith("orbit dev "):
             return self._start_node(command)
         if command.endswith("&"):
             name = f"job-{len(self._jobs) + 1}"
-            script = f"exec {command.removesuffix('&')}"
+            script = f"cd {shlex.quote(str(self.directory))} && exec {command.removesuffix('&')}"
             self._jobs.append(self._sandbox.spawn(name, ["bash", "-c", script], self._variables(), stop=signal.SIGTERM))
             return lambda: self._sandbox.log(name).replace(self._port, MOCK_PORT)
         if READ.match(command):
@@ -71,13 +76,13 @@ class Terminal:
     def _run(self, command: str) -> str:
         result = subprocess.run(
             ["bash", "-c", command],
-            cwd=self._sandbox.directory,
+            cwd=self.directory,
             env=ENVIRONMENT | self._variables(),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             encoding="utf-8",
-            timeout=TIMEOUT,
+            timeout=self.timeout_s,
             check=False,
         )
         return result.stdout.replace(self._port, MOCK_PORT)

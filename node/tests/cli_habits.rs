@@ -204,7 +204,8 @@ fn help_is_wrapped_and_lists_every_command() {
     }
     let (overview, commands) = (help("--help", 80), run(orbit().args(["__complete", "orbit "])).0);
     assert!(commands.lines().count() > 30, "{commands}");
-    for (command, _) in commands.lines().filter_map(|line| line.split_once('\t')).filter(|(name, _)| *name != "help") {
+    let is_listed = |(name, _): &(&str, &str)| !["help", "pre-stop", "kubernetes-zone"].contains(name);
+    for (command, _) in commands.lines().filter_map(|line| line.split_once('\t')).filter(is_listed) {
         assert_eq!(overview.matches(&format!("\n  {command}  ")).count(), 1, "{command} in {overview}");
     }
 }

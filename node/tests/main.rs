@@ -46,6 +46,7 @@ mod dev;
 mod dev_cluster;
 mod dev_watch;
 mod erasure;
+mod first_hour;
 mod full_disk;
 mod grpc_methods;
 mod grpc_standards;

@@ -158,6 +158,11 @@ class Node(NodeProcess):
         self.process = self.sandbox.spawn(self.name, [ORBIT, command, *flags(own | settings)], env)
         return self
 
+    def variables(self) -> dict[str, str]:
+        """Makes a user's `orbit dev` take this node's ports, and makes the CLI and a new project's worker use them."""
+        listen = {f"ORBIT_{name.upper()}": str(value) for name, value in self.listen_settings().items()}
+        return listen | {"ORBIT_ADDRESS": f"http://{self.address()}", "ORBIT_ADDRESSES": self.address("grpc")}
+
     def ready(self) -> Self:
         def is_ready() -> bool:
             assert self.process.poll() is None, self.log()

@@ -38,7 +38,7 @@ fn definition() -> clap::Command {
 }
 
 fn parse(words: &[OsString]) -> Result<Arguments, clap::Error> {
-    let mut definition = help::with_overview(definition(), commands::GROUPS);
+    let mut definition = help::with_overview(definition(), commands::listed_groups());
     let line = syntax::normalize(words);
     let matches = definition.try_get_matches_from_mut(&line).map_err(|error| help::with_tip(error, &line))?;
     Arguments::from_arg_matches(&matches).map_err(|error| error.format(&mut definition))

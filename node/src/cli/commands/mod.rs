@@ -53,6 +53,7 @@ macro_rules! commands {
 
 commands! {
     "Workflows" {
+        New(workflow::new::New),
         Check(workflow::check::Check),
         Test(workflow::test::Test),
         Explore(workflow::explore::Explore),
@@ -122,8 +123,6 @@ commands! {
         Backup(backup::Backup),
         Admin(admin::Admin),
         Probe(node::probe::Probe),
-        PreStop(node::pre_stop::PreStop),
-        KubernetesZone(node::kubernetes_zone::KubernetesZone),
     }
     "Credentials" {
         Token(credentials::token::Token),
@@ -138,4 +137,13 @@ commands! {
         Completion(tool::completion::Completion),
         Version(tool::version::Version),
     }
+    "Container hooks" {
+        PreStop(node::pre_stop::PreStop),
+        KubernetesZone(node::kubernetes_zone::KubernetesZone),
+    }
+}
+
+/// The groups that `orbit --help` shows. The last one is left out, because only the Helm chart runs its commands.
+pub(super) fn listed_groups() -> &'static [(&'static str, usize)] {
+    &GROUPS[..GROUPS.len() - 1]
 }

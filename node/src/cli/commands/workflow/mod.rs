@@ -9,6 +9,7 @@ pub(crate) mod explore;
 mod function_workers;
 mod junit;
 pub(crate) mod list;
+pub(crate) mod new;
 pub(crate) mod order;
 mod pins;
 pub(crate) mod schema;

@@ -3,7 +3,7 @@
 use crate::cli::Error;
 use crate::cli::output::Output;
 
-const TEST_SCHEMA: &str = include_str!("../../../../../schemas/orbit-test.schema.json");
+pub(super) const TEST_SCHEMA: &str = include_str!("../../../../../schemas/orbit-test.schema.json");
 
 /// Print the JSON Schema of workflow or test files, for completion in an editor.
 #[derive(Debug, clap::Args)]
