@@ -23,6 +23,8 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: make dist docs
+        env:
+          REPOSITORY_URL: ${{ github.server_url }}/${{ github.repository }}
       - uses: actions/upload-artifact@v4
         with:
           name: orbit

@@ -5,12 +5,19 @@
   <groupId>orbit</groupId>
   <artifactId>orbit-sdk</artifactId>
   <version>0.9.0</version>
+  <name>Orbit SDK</name>
   <description>Worker and client for the Orbit workflow runtime</description>
   <licenses>
     <license>
       <name>Apache-2.0</name>
+      <url>https://www.apache.org/licenses/LICENSE-2.0.txt</url>
     </license>
   </licenses>
+  <developers>
+    <developer>
+      <name>Orbit maintainers</name>
+    </developer>
+  </developers>
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
@@ -219,6 +226,19 @@
               <Automatic-Module-Name>orbit.sdk</Automatic-Module-Name>
             </manifestEntries>
           </archive>
+        </configuration>
+      </plugin>
+      <plugin>
+        <artifactId>maven-source-plugin</artifactId>
+        <version>3.4.0</version>
+      </plugin>
+      <plugin>
+        <artifactId>maven-javadoc-plugin</artifactId>
+        <version>3.12.0</version>
+        <configuration>
+          <!-- The generated messages have the comments of the .proto files, which are not HTML. -->
+          <doclint>none</doclint>
+          <detectOfflineLinks>false</detectOfflineLinks>
         </configuration>
       </plugin>
       <plugin>
