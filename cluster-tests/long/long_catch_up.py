@@ -15,7 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from long_measure import record, sandbox, set_up
-from orbit_nodes.measured import Figures, Node, Run, require, since, three_nodes, until
+from orbit_nodes.measured import Failed, Figures, Node, Run, require, since, three_nodes, until
 from orbit_nodes.process import kill
 
 MISSED_STARTS = 9_000
@@ -26,13 +26,25 @@ WAIT_S = 1_200
 WORKFLOW = "name: large\nversion: 1.0.0\nsteps: [{id: done, compute: '1'}]"
 
 
+def is_accepted(node: Node, start: object) -> bool:
+    """False if a client would repeat the start, as during an election."""
+    try:
+        node.call("executions", start)
+    except Failed as error:
+        if not re.search("NO_LEADER|OVERLOADED|OUTCOME_UNKNOWN", str(error)):
+            raise
+        return False
+    return True
+
+
 def start_large(node: Node, count: int, repeats: int) -> None:
     """Each input repeats its random parts, so that RocksDB compresses it by about that factor."""
 
     def start(number: int) -> None:
         source = random.Random(number)
         text = "".join(source.randbytes(500).hex() * repeats for _ in range(1_000 // repeats))
-        node.call("executions", {"workflow": "large", "execution_id": f"large-{number}", "input": {"text": text}})
+        body = {"workflow": "large", "execution_id": f"large-{number}", "input": {"text": text}}
+        wait_for(f"start {number}", lambda: is_accepted(node, body))
 
     with ThreadPoolExecutor(4) as pool:
         list(pool.map(start, range(count)))
