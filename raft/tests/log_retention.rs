@@ -124,6 +124,29 @@ fn quiet_log_shrinks_once_every_replica_has_it() {
 }
 
 #[test]
+fn log_is_not_read_for_a_replica_that_is_unreachable() {
+    linked::run(async |network| {
+        let disks = linked::Disks::default();
+        let nodes = [network.start(1, &disks).await, network.node(2).await];
+        let leader = linked::create(&nodes[0], GROUP, 1).await;
+        let replica = linked::join(&leader, &nodes[1], 0).await;
+        linked::catch_up(&leader, &replica).await;
+        network.links().isolated.insert(2);
+        for _ in 0..80 {
+            leader.propose(vec![put("row", &"x".repeat(ENTRY_BYTES))]).await.unwrap();
+        }
+        tokio::time::sleep(Duration::from_secs(100)).await;
+        let before = disks.faults().scans;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        let scans = disks.faults().scans - before;
+        assert_eq!(scans, 0);
+
+        network.links().isolated.clear();
+        linked::catch_up(&leader, &replica).await;
+    });
+}
+
+#[test]
 fn groups_share_their_flushes_and_purge_only_what_is_durable() {
     linked::run(async |network| {
         let mut disks = linked::Disks::default();

@@ -244,11 +244,18 @@ impl<RT: Runtime, T: Transport, D: StateDisk> RaftNetworkV2<Types<RT>> for Clien
             // Skip this heartbeat by returning an empty stream, which openraft treats as a lost heartbeat.
             return Box::pin(async { Ok(futures::stream::empty().boxed()) });
         }
-        let pipeline = Pipeline::<RT, T, D, S>::new(self, input);
+        let client = &*self;
+        let pipeline = Pipeline::<RT, T, D, S>::new(client, input);
         let outcomes = futures::stream::unfold(pipeline, |mut pipeline| async move {
             pipeline.next().await.map(|outcome| (outcome, pipeline))
         });
-        Box::pin(async move { Ok(outcomes.boxed()) })
+        Box::pin(async move {
+            // Polling `input` reads the log, which every group would repeat at each retry to a peer that is down.
+            if client.throttle.is_none() {
+                client.link.reconnect().await.map_err(|error| rpc_error(&error))?;
+            }
+            Ok(outcomes.boxed())
+        })
     }
 
     async fn vote(

@@ -1,6 +1,7 @@
 //! A connection to a peer, shared by all groups.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -52,6 +53,8 @@ struct Request {
 pub(super) struct PeerLink {
     requests: mpsc::Sender<Request>,
     pub(super) slow: SlowFlag,
+    /// True if the last attempt to connect has failed.
+    is_down: Arc<AtomicBool>,
     /// The bytes that all groups together may still send in large appends.
     pub(super) window: Arc<Semaphore>,
 }
@@ -63,10 +66,23 @@ impl PeerLink {
         handshake: Handshake,
     ) -> Self {
         let (requests, waiting) = mpsc::channel(QUEUE);
-        let link = Link { transport, address, handshake, refused: None, backlog: Backlog::default() };
+        let backlog = Backlog::default();
+        let link = Link { transport, address, handshake, refused: None, backlog, is_down: Arc::default() };
         let slow = link.backlog.slow.clone();
+        let is_down = Arc::clone(&link.is_down);
         drop(RT::spawn(link.run::<RT>(waiting)));
-        PeerLink { requests, slow, window: Arc::new(Semaphore::new(WINDOW_BYTES)) }
+        PeerLink { requests, slow, is_down, window: Arc::new(Semaphore::new(WINDOW_BYTES)) }
+    }
+
+    /// Connects again if the last attempt has failed. Call it before preparing a costly request.
+    pub(super) async fn reconnect(&self) -> Result<(), Error> {
+        if !self.is_down.load(Ordering::Relaxed) {
+            return Ok(());
+        }
+        let answer = self.ask(NO_ROUTE, FrameKind::Clock, Bytes::new()).await?;
+        let answer = answer.await.unwrap_or(Err(Error::Interrupted));
+        // An older peer refuses the request, but is connected.
+        if self.is_down.load(Ordering::Relaxed) { answer.map(drop) } else { Ok(()) }
     }
 
     /// Sends a request. The requests of a group are sent in call order.
@@ -100,12 +116,15 @@ struct Link<T> {
     /// The last handshake failure that was logged.
     refused: Option<String>,
     backlog: Backlog,
+    is_down: Arc<AtomicBool>,
 }
 
 impl<T: Transport> Link<T> {
     async fn run<RT: Runtime>(mut self, mut waiting: mpsc::Receiver<Request>) {
         while let Some(first) = waiting.recv().await {
-            match self.connect::<RT>().await {
+            let connected = self.connect::<RT>().await;
+            self.is_down.store(connected.is_err(), Ordering::Relaxed);
+            match connected {
                 Ok(pipe) => {
                     self.refused = None;
                     let connection = Connection::new(pipe, self.peer_clock(), &mut self.backlog);

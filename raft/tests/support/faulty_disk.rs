@@ -19,6 +19,7 @@ pub struct Faults {
     pub install_time: Duration,
     pub installs_begun: usize,
     pub compactions: usize,
+    pub scans: usize,
 }
 
 #[derive(Clone, Default)]
@@ -53,6 +54,7 @@ impl View for FaultyDisk {
         self.rows.get(key)
     }
     fn scan(&self, range: &KeyRange, visit: &mut Visit<'_>) -> Result<(), Error> {
+        self.faults().scans += 1;
         self.rows.scan(range, visit)
     }
 }
