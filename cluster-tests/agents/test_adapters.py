@@ -153,6 +153,14 @@ def test_cancel_compensates_two_parallel_bookings(agent):
     assert len(cancels) == 2
 
 
+def test_cancel_during_a_booking_compensates_it_with_its_result(agent):
+    execution, script = agent.begin("interrupted", [call("book", "slow")], "done")
+    agent.provider.wait(lambda: script.calls("book"))
+    execution.cancel()
+    event(execution, "WorkflowCancelled")
+    assert [(it["output"], it["unknown"]) for it in values(script, "cancel")] == [("book slow", False)]
+
+
 def test_invalid_arguments_go_back_to_the_model_and_are_not_compensated(agent):
     execution, script = agent.begin("invalid", [("book", {"hotel": 7})], [call("pay", "90")])
     awaits_approval(execution)

@@ -9,7 +9,7 @@ import json
 import os
 import signal
 from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import closing
+from contextlib import closing, suppress
 from http.client import HTTPConnection
 from typing import Any
 
@@ -52,6 +52,9 @@ def effect(tool: str, value: Any) -> Any:
         connection.getresponse().read()
     if value == "crash":
         raise ConnectionError("the line has dropped")
+    if value == "slow" and context:
+        with suppress(asyncio.CancelledError):
+            context.sleep(60)
     if value in ("huge", "opaque"):
         return "x" * (3 << 20) if value == "huge" else object()
     return f"{tool} {value}"

@@ -1,4 +1,5 @@
 // The agent of cluster-tests/agents in Vercel's AI SDK; see orbit_agents/travel.py. AGENT_ADAPTER selects the version.
+import { setTimeout } from "node:timers/promises";
 import type { ModelMessage } from "ai";
 import { currentContext, type FunctionContext, type Interceptor, signalRef, Worker } from "orbit-sdk";
 import { durable } from "orbit-sdk/ai";
@@ -20,10 +21,11 @@ const killer: Interceptor = {
 };
 
 async function effect(tool: string, value: unknown): Promise<unknown> {
-  const { executionId: execution = "outside", idempotencyKey: key = null } = currentContext() ?? {};
+  const { executionId: execution = "outside", idempotencyKey: key = null, signal } = currentContext() ?? {};
   const body = JSON.stringify({ execution, tool, value, key });
   await (await fetch(`${AGENT_PROVIDER}/effects`, { method: "POST", body })).text();
   if (value === "crash") throw new Error("the line has dropped");
+  if (value === "slow") await setTimeout(60_000, null, { signal }).catch(() => null);
   if (value === "huge") return "x".repeat(3 << 20);
   return value === "opaque" ? new Map() : `${tool} ${String(value)}`;
 }

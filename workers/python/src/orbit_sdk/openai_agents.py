@@ -142,6 +142,7 @@ def function_tool(
 class _Invoker:
     def __init__(self, function: Callable[..., Any], options: steps.ToolOptions, sdk_options: dict[str, Any]) -> None:
         self._options = options
+        self._is_async = inspect.iscoroutinefunction(function)
         self._plain = agents.function_tool(function, **sdk_options)
         self._raising = agents.function_tool(_noting_entry(function), failure_error_function=None, **sdk_options)
 
@@ -166,12 +167,13 @@ class _Invoker:
         batch = _Batch.of(context)
         try:
             with batch.open_call():
-                result, record = records.read(await steps.call_tool(ctx, call, body, sent, self._options))
+                output = await steps.call_tool(ctx, call, body, sent, self._options, is_async=self._is_async)
         except steps.HarmlessToolFailed as error:
             return f"The tool has failed: {error}"
         except StepFailed as error:
             await batch.fail(error)
             return "The run has failed."
+        result, record = records.read(output)
         return record["message"] if record else result
 
 

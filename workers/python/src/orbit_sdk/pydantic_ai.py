@@ -207,11 +207,14 @@ class _Operation(Generic[P, W, R]):
                 raise steps.not_json(part.tool_name, error) from error
             return _tool_output(record, definition, options)
 
+        call = ToolCall(part.tool_name, part.tool_call_id)
+        # Only the tools of a function toolset say whether they run in a thread.
+        is_async = getattr(getattr(params, "tool", None), "is_async", True)
         try:
-            call = ToolCall(part.tool_name, part.tool_call_id)
-            result, record = records.read(await steps.call_tool(ctx, call, body, part.args_as_dict(), options))
+            output = await steps.call_tool(ctx, call, body, part.args_as_dict(), options, is_async=is_async)
         except steps.HarmlessToolFailed as error:
             raise exceptions.ToolFailed(str(error)) from None
+        result, record = records.read(output)
         return self.operation.result_codec.load(record or _plain_record(result))
 
 

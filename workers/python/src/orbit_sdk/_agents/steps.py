@@ -1,10 +1,12 @@
 """Runs model requests and tool calls as steps."""
 
+import asyncio
 import re
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from typing import Any, TypeVar, cast
 
 from .. import _json
+from .._context import current_context
 from .._errors import Failure
 from .._functions.context import FunctionContext
 from .._functions.options import ScopeOptions, StepOptions, TaskOptions
@@ -65,6 +67,24 @@ async def run_step(ctx: FunctionContext, name: str, body: Body, input: Any, opti
     return await ctx.step(name, run, input, **cast(StepOptions, options))
 
 
+async def _run_uninterrupted(body: Body) -> Any:
+    """Runs the call of a plain tool, and returns its outcome even after a cancel.
+
+    A cancel cannot stop the tool's thread. If it ended the step, the compensation could run before the effect.
+    """
+    task, context, cancels = asyncio.ensure_future(body()), current_context(), 0
+    while not task.done():
+        try:
+            await asyncio.wait([task])
+        except asyncio.CancelledError:
+            cancels += 1
+            # A second cancel during a shutdown comes from the closing event loop.
+            if cancels > 1 and context and context.shutting_down:
+                task.cancel()
+                raise
+    return task.result()
+
+
 async def request_model(
     ctx: FunctionContext,
     body: Body,
@@ -83,11 +103,14 @@ async def request_model(
     return response
 
 
-async def call_tool(ctx: FunctionContext, call: ToolCall, body: Body, arguments: Any, options: ToolOptions) -> Any:
-    """Returns the step's output. `arguments` are those that the model has sent."""
+async def call_tool(
+    ctx: FunctionContext, call: ToolCall, body: Body, arguments: Any, options: ToolOptions, *, is_async: bool
+) -> Any:
+    """Returns the step's output. `arguments` are those that the model has sent. `is_async` describes the tool."""
 
     async def checked() -> Any:
-        _check_result(call.tool, output := await body())
+        output = await (body() if is_async else _run_uninterrupted(body))
+        _check_result(call.tool, output)
         return output
 
     turns = turns_of(ctx)
