@@ -191,6 +191,11 @@ def test_model_error_fails_the_function(agent, status, requests):
     assert len(script.requests) == requests
 
 
+def test_response_that_breaks_off_is_retried(agent):
+    execution, script = agent.begin("truncated", "done", errors=[(200, {"content-length": "999"})])
+    assert (execution.result(), len(script.requests)) == ("done", 2)
+
+
 def test_limit_holds_back_a_tool(agent):
     agent.orbit("limit", "set", "bookings", "--task", "travel.tool_book", "--concurrency", "0")
     execution, script = agent.begin("held", [call("book", "Ritz"), call("lookUp", "Rome")], "done")
@@ -250,6 +255,32 @@ def test_streamed_run_keeps_an_unknown_outcome_from_the_model(agent):
     with pytest.raises(ExecutionFailed, match="the line has dropped"):
         execution.result()
     assert (len(script.requests), len(script.calls("cancel"))) == (2, 1)
+
+
+@only_ai_sdk
+@pytest.mark.parametrize("bookings", [0, 1])
+def test_model_error_fails_a_streamed_run(agent, bookings):
+    execution, script = agent.begin(f"streamed-error-{bookings}", *[[call("book", "Ritz")]] * bookings, 400)
+    assert event(execution, "WorkflowFailed")["error"]["code"] == "MODEL_ERROR"
+    assert len(script.calls("cancel")) == bookings
+
+
+@only_ai_sdk
+def test_calls_with_one_id_are_compensated_with_their_own_arguments(agent):
+    bookings = [call("book", "Ritz"), call("book", "Savoy")]
+    execution, script = agent.begin("one-id", bookings, 400, call_id="call_0")
+    event(execution, "WorkflowFailed")
+    cancels = {it["output"]: it["input"]["value"] for it in values(script, "cancel")}
+    assert cancels == {"book Ritz": "Ritz", "book Savoy": "Savoy"}
+
+
+@only_ai_sdk
+@pytest.mark.parametrize("id", ["unwrapped", "streamed-unwrapped"])
+def test_tool_that_is_not_durable_is_named_before_any_request(agent, id):
+    execution, script = agent.begin(id, [call("book", "Ritz")], "done")
+    message = event(execution, "StepAttemptFailed")["error"]["message"]
+    execution.cancel()
+    assert "the tool book would run outside a step" in message and not script.requests
 
 
 AI_SDK_RESPONSES = [

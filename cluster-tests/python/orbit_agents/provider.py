@@ -9,8 +9,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
 
 Json = dict[str, Any]
-# The answer, or the tool calls as names and arguments.
-Turn = str | list[tuple[str, Json]]
+# The answer, the tool calls as names and arguments, or the status of an error.
+Turn = str | list[tuple[str, Json]] | int
 TIMEOUT = 60
 USAGE = {"prompt_tokens": 3, "completion_tokens": 2, "total_tokens": 5}
 
@@ -28,6 +28,8 @@ class Script:
     resume_stream: threading.Event | None = None
     # Each `book` waits until this many have begun.
     parallel_bookings: int = 1
+    # The id of every tool call. Some compatible servers send a constant.
+    call_id: str | None = None
 
     def calls(self, tool: str) -> list[Json]:
         return [effect for effect in self.effects if effect["tool"] == tool]
@@ -70,7 +72,10 @@ class _Handler(BaseHTTPRequestHandler):
             self._send({"error": {"message": "scripted error"}}, *script.errors.pop(0))
             return
         turn = script.turns[sum(it["role"] == "assistant" for it in request["messages"])]
-        message = self._message(turn)
+        if isinstance(turn, int):
+            self._send({"error": {"message": "scripted error"}}, turn)
+            return
+        message = self._message(turn, script.call_id)
         reason = "stop" if isinstance(turn, str) else "tool_calls"
         if request.get("stream"):
             self._stream(script, message, reason)
@@ -86,12 +91,12 @@ class _Handler(BaseHTTPRequestHandler):
             self.server.wait(lambda: len(script.calls("book")) >= script.parallel_bookings)
         self._send({})
 
-    def _message(self, turn: Turn) -> Json:
+    def _message(self, turn: str | list[tuple[str, Json]], id: str | None) -> Json:
         if isinstance(turn, str):
             return {"role": "assistant", "content": turn}
         functions = ({"name": name, "arguments": json.dumps(arguments)} for name, arguments in turn)
         calls = [
-            {"index": index, "id": f"call_{next(self.server.ids)}", "type": "function", "function": function}
+            {"index": index, "id": id or f"call_{next(self.server.ids)}", "type": "function", "function": function}
             for index, function in enumerate(functions)
         ]
         return {"role": "assistant", "content": None, "tool_calls": calls}

@@ -57,6 +57,7 @@ const system = `You are the travel agent ${process.pid}.`;
 async function run(prompt: string, ctx: FunctionContext): Promise<string> {
   const messages: ModelMessage[] = [{ role: "user", content: prompt }];
   const settings = { ...agent, system, messages, stopWhen: ai.stepCountIs(prompt.startsWith("last") ? 1 : 1000) };
+  if (prompt.endsWith("unwrapped")) settings.tools = { ...agent.tools, book: tools.book };
   if (prompt.startsWith("streamed")) return ai.streamText(settings).text;
   for (;;) {
     const result = await ai.generateText(settings);

@@ -1,5 +1,5 @@
 // The adapter for Vercel's AI SDK. It imports nothing from the SDK, so that one module serves versions 6 and 7.
-import { type Model, type ModelOptions, wrapModel } from "./agents/model.js";
+import { type Model, MODEL_OPTIONS, type ModelOptions, wrapModel } from "./agents/model.js";
 import { type Tool, TOOL_OPTIONS, type ToolOptions, wrapTool } from "./agents/tools.js";
 
 export type { ModelOptions, ToolOptions };
@@ -15,6 +15,8 @@ export interface DurableOptions<Tools = Record<string, unknown>> {
   /** In a streamed request, reports the text so far as heartbeat details. */
   streamText?: boolean;
 }
+
+const OPTIONS: Record<keyof DurableOptions, true> = { model: true, tools: true, streamText: true };
 
 /**
  * Returns a model and tools whose requests and calls are steps inside a durable function. Elsewhere they run as before.
@@ -33,12 +35,12 @@ export function durable<Agent extends { model: { specificationVersion: string };
   if (!SPECIFICATIONS.includes(version)) {
     throw new TypeError(`the model specification ${version} is not supported; use a provider for AI SDK 6 or 7`);
   }
+  checkOptions("durable", options, OPTIONS);
+  checkOptions("the model", options.model ?? {}, MODEL_OPTIONS);
   const toolOptions = (options.tools ?? {}) as Record<string, ToolOptions | undefined>;
   for (const [name, settings = {}] of Object.entries(toolOptions)) {
     if (!agent.tools?.[name]) throw new TypeError(`there are options for the unknown tool ${name}`);
-    const unknown = Object.keys(settings).find((option) => !Object.hasOwn(TOOL_OPTIONS, option));
-    const allowed = Object.keys(TOOL_OPTIONS).join(", ");
-    if (unknown) throw new TypeError(`the tool ${name} has the unknown option ${unknown}; use ${allowed}`);
+    checkOptions(`the tool ${name}`, settings, TOOL_OPTIONS);
   }
   const wrap = ([name, tool]: [string, Tool]): [string, Tool] => [name, wrapTool(name, tool, toolOptions[name] ?? {})];
   return {
@@ -46,4 +48,10 @@ export function durable<Agent extends { model: { specificationVersion: string };
     model: wrapModel(agent.model as Model, options.model ?? {}, options.streamText ?? false),
     ...(agent.tools && { tools: Object.fromEntries(Object.entries(agent.tools).map(wrap)) }),
   };
+}
+
+function checkOptions(owner: string, options: object, allowed: object): void {
+  const unknown = Object.keys(options).find((option) => !Object.hasOwn(allowed, option));
+  if (unknown)
+    throw new TypeError(`${owner} has the unknown option ${unknown}; use ${Object.keys(allowed).join(", ")}`);
 }

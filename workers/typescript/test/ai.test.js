@@ -12,6 +12,8 @@ test("durable names an unsupported model or option before any step", () => {
   assert.throws(() => durable({ model: { specificationVersion: "v2" } }), /v2 is not supported/);
   assert.throws(() => durable({ model, tools }, { tools: { pay: {} } }), /unknown tool pay/);
   assert.throws(() => durable({ model, tools }, { tools: { book: { retries: 2 } } }), /unknown option retries/);
+  assert.throws(() => durable({ model, tools }, { book: { harmless: true } }), /unknown option book/);
+  assert.throws(() => durable({ model }, { model: { maxAttempts: 5 } }), /model has the unknown option maxAttempts/);
 });
 
 test("outside a function, a durable tool keeps its result and its conversion", () => {

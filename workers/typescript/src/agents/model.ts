@@ -3,6 +3,7 @@ import { attempt, Failure, messageOf } from "../errors.js";
 import type { FunctionContext, StepOptions } from "../functions/context.js";
 import { currentFunctionContext } from "../functions/current.js";
 import type { Context } from "../task.js";
+import { requireDurable, type ToolDefinition } from "./tools.js";
 import { currentTurns, type ToolCall } from "./turns.js";
 
 const HEARTBEAT_MS = 250;
@@ -10,6 +11,14 @@ const TRANSIENT_STATUSES = [408, 409, 429];
 const NO_USAGE = { inputTokens: {}, outputTokens: {} };
 
 export type ModelOptions = Pick<StepOptions, "retry" | "onFailure" | "timeout" | "queueTimeout" | "heartbeatTimeout">;
+
+export const MODEL_OPTIONS: Record<keyof ModelOptions, true> = {
+  retry: true,
+  onFailure: true,
+  timeout: true,
+  queueTimeout: true,
+  heartbeatTimeout: true,
+};
 
 /** A part of a message, a response or a stream. */
 interface Part {
@@ -28,6 +37,7 @@ interface Part {
 
 interface Request {
   prompt: { role: string; content: string | Part[] }[];
+  tools?: ToolDefinition[];
   abortSignal?: AbortSignal;
 }
 
@@ -71,25 +81,36 @@ export function wrapModel(model: Model, options: ModelOptions, streamsText: bool
     async doStream(request) {
       const ctx = currentFunctionContext();
       if (!ctx) return model.doStream(request);
-      const { content } = await requestModel(ctx, request, options, async (step) => {
+      const response = requestModel(ctx, request, options, async (step) => {
         const { stream } = await model.doStream({ ...request, abortSignal: step.signal });
         return { content: await collect(stream, streamsText ? step : undefined) };
       });
-      const start = (controller: ReadableStreamDefaultController<Part>): void => {
-        for (const part of content) controller.enqueue(withDate(part));
-        controller.close();
-      };
-      return { stream: new ReadableStream({ start }) };
+      // The SDK only logs an exception from here, and returns the text so far. A broken stream ends the run instead.
+      return { stream: await response.then(recordedStream, brokenStream) };
     },
   };
 }
 
+function recordedStream({ content }: Response): ReadableStream<Part> {
+  return new ReadableStream({
+    start(controller) {
+      for (const part of content) controller.enqueue(withDate(part));
+      controller.close();
+    },
+  });
+}
+
+function brokenStream(error: unknown): ReadableStream<Part> {
+  return new ReadableStream({ start: (controller) => controller.error(error) });
+}
+
 async function requestModel(
   ctx: FunctionContext,
-  { prompt }: Request,
+  { prompt, tools = [] }: Request,
   options: ModelOptions,
   send: (step: Context) => Promise<Response>,
 ): Promise<Response> {
+  tools.forEach(requireDurable);
   const content = prompt.findLast(({ role }) => role !== "system")?.content;
   const parts = Array.isArray(content) ? content : [];
   const turns = currentTurns();
@@ -103,8 +124,19 @@ async function requestModel(
   const response = (await ctx.step("model", body, newest, { ...options, key })) as Response | null;
   if (!Array.isArray(response?.content)) throw new TypeError("the output of the step model needs `content`");
   for (const { data } of response.content) if (data?.type === "url") data.url = new URL(data.url!);
-  turns.noteCalls(key, response.content.filter(({ type }) => type === "tool-call").map(toolCallOf));
+  const calls = response.content.filter(({ type }) => type === "tool-call");
+  makeIdsUnique(calls);
+  turns.noteCalls(key, calls.map(toolCallOf));
   return response;
+}
+
+/** Some servers give all calls one id. Only the id ties a call to its key, its recorded arguments and its approval. */
+function makeIdsUnique(calls: Part[]): void {
+  const ids = new Set<string | undefined>();
+  for (const [position, call] of calls.entries()) {
+    while (ids.has(call.toolCallId)) call.toolCallId = `${call.toolCallId ?? "call"}_${position + 1}`;
+    ids.add(call.toolCallId);
+  }
 }
 
 function toolCallOf({ toolName = "", toolCallId = "", input }: Part): ToolCall {
@@ -138,7 +170,8 @@ function modelFailure(error: unknown): Failure {
   };
   const after = headers["retry-after"] ?? "";
   const retryAfterMs = Number(headers["retry-after-ms"]) || Number(after) * 1000 || Date.parse(after) - Date.now();
-  const retryable = status === undefined || status >= 500 || TRANSIENT_STATUSES.includes(status);
+  // A response that breaks off has the status 200.
+  const retryable = status === undefined || status < 400 || status >= 500 || TRANSIENT_STATUSES.includes(status);
   const message = status ? `status ${status}: ${messageOf(error)}` : messageOf(error);
   return new Failure("MODEL_ERROR", { message, retryable, retryAfterMs, details: { status }, cause: error });
 }

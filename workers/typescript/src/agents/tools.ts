@@ -25,16 +25,32 @@ export const TOOL_OPTIONS: Record<keyof ToolOptions, true> = {
 };
 
 export interface Tool {
+  providerOptions?: Record<string, unknown>;
   execute?(input: unknown, call: { toolCallId: string; abortSignal?: AbortSignal }): unknown;
   toModelOutput?(result: { output: unknown }): unknown;
 }
 
+/** A tool in a model request. */
+export interface ToolDefinition {
+  type: string;
+  name: string;
+  providerOptions?: Record<string, unknown>;
+}
+
+/** The SDK copies a function tool's `providerOptions` into each request, so they carry the mark of `wrapTool`. */
+export function requireDurable({ type, name, providerOptions }: ToolDefinition): void {
+  if (type === "function" && !providerOptions?.orbit) {
+    throw new TypeError(`the tool ${name} would run outside a step; pass it to durable, and use the returned tools`);
+  }
+}
+
 export function wrapTool(name: string, tool: Tool, { harmless, ...options }: ToolOptions): Tool {
-  if (!tool.execute) return tool;
+  const marked = { ...tool, providerOptions: { ...tool.providerOptions, orbit: { durable: true } } };
+  if (!tool.execute) return marked;
   const execute = tool.execute.bind(tool);
   const settings = { retry: { maxAttempts: 1 }, onFailure: harmless ? "fail" : "suspend", ...options } as const;
   return {
-    ...tool,
+    ...marked,
     execute(input, context) {
       const ctx = currentFunctionContext();
       if (!ctx) return execute(input, context);
