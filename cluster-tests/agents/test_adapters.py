@@ -196,6 +196,11 @@ def test_response_that_breaks_off_is_retried(agent):
     assert (execution.result(), len(script.requests)) == ("done", 2)
 
 
+def test_response_without_an_answer_is_a_model_error(agent):
+    execution, _ = agent.begin("unreadable", 200)
+    assert event(execution, "WorkflowFailed")["error"]["code"] == "MODEL_ERROR"
+
+
 def test_limit_holds_back_a_tool(agent):
     agent.orbit("limit", "set", "bookings", "--task", "travel.tool_book", "--concurrency", "0")
     execution, script = agent.begin("held", [call("book", "Ritz"), call("lookUp", "Rome")], "done")

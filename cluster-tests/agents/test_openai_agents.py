@@ -3,6 +3,7 @@
 import agents
 import pytest
 from openai import AsyncOpenAI
+from openai.types.responses import Response
 from orbit_agents.provider import Script
 from orbit_sdk import Client, Worker
 from orbit_sdk.openai_agents import OrbitModel, function_tool
@@ -40,6 +41,29 @@ async def test_error_is_named_and_never_reaches_the_model(node, provider, name, 
             if error := (update.event or {}).get("error"):
                 break
     assert message in error["message"] and len(script.requests) == requests
+
+
+async def test_response_is_read_as_leniently_as_the_client_reads_it(node):
+    """Compatible servers omit required fields, such as `status` and `annotations`."""
+    message = {"type": "message", "id": "1", "role": "assistant", "content": [{"type": "output_text", "text": "done"}]}
+
+    class LenientModel(agents.OpenAIResponsesModel):
+        async def get_response(self, *arguments, **keywords):
+            return agents.ModelResponse(Response.construct(output=[message]).output, agents.Usage(), None)
+
+    agent = agents.Agent("travel", model=OrbitModel(LenientModel("scripted", AsyncOpenAI(api_key="none"))))
+    worker = Worker(node.address("grpc"))
+
+    @worker.function("lenient")
+    async def function(prompt: str, ctx):
+        return (await agents.Runner.run(agent, prompt)).final_output
+
+    async with Client(node.address("grpc")) as client, worker.running(0):
+        await client.deploy(function)
+        execution = await client.start("lenient", "Rome")
+        async for update in execution.stream():
+            assert "error" not in (update.event or {})
+        assert await execution.result() == "done"
 
 
 @pytest.mark.parametrize("option", [{"timeout": 1}, {"failure_error_function": None}, {"orbit": {"retries": 2}}])

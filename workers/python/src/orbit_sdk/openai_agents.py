@@ -29,8 +29,9 @@ steps.require_version("openai-agents", agents.__version__, (0, 30), 1)
 
 
 import openai
-from agents.items import TResponseInputItem, TResponseOutputItem, TResponseStreamEvent
+from agents.items import TResponseInputItem, TResponseStreamEvent
 from agents.tool_context import ToolContext
+from openai.types.responses import Response
 from pydantic import TypeAdapter
 
 __all__ = ["OrbitModel", "function_tool"]
@@ -53,7 +54,6 @@ REFUSED_OPTIONS = {
 SETTLE_TURNS = 100
 RESPONSE_FIELDS = ("response_id", "request_id", "raw_usage", "checkpoint_reason", "end_turn")
 
-_ITEMS = TypeAdapter(list[TResponseOutputItem])
 _USAGE = TypeAdapter(agents.Usage)
 # Gains an item when the tool's own code begins. An error before that is about the arguments.
 _ENTERED: ContextVar[list[bool] | None] = ContextVar("orbit_sdk.openai_agents.entered", default=None)
@@ -85,7 +85,9 @@ class OrbitModel(agents.Model):
         async def body() -> Any:
             try:
                 return _dump(await self.wrapped.get_response(*request, **keywords))
-            except openai.APIError as error:
+            except Failure:
+                raise
+            except Exception as error:
                 raise _model_failure(error) from error
 
         newest = _newest_items(input)
@@ -253,21 +255,25 @@ def _newest_items(input: str | list[TResponseInputItem]) -> list[Mapping[str, An
 
 
 def _dump(response: agents.ModelResponse) -> dict[str, Any]:
-    output = [item.model_dump(mode="json", by_alias=True, exclude_unset=True) for item in response.output]
+    output = [
+        item.model_dump(mode="json", by_alias=True, exclude_unset=True, warnings=False) for item in response.output
+    ]
     fields = {name: value for name in RESPONSE_FIELDS if (value := getattr(response, name)) is not None}
     return {"output": output, "usage": _USAGE.dump_python(response.usage, mode="json"), **fields}
 
 
 def _load(record: dict[str, Any]) -> agents.ModelResponse:
     """The mock of a test needs only `output`."""
-    output, usage = _ITEMS.validate_python(record["output"]), _USAGE.validate_python(record.get("usage", {}))
+    # Like the client, this does not validate. A recorded response that it refused would suspend every replay.
+    output = Response.construct(output=record["output"]).output
+    usage = _USAGE.validate_python(record.get("usage", {}))
     fields: dict[str, Any] = {name: record.get(name) for name in RESPONSE_FIELDS}
     return agents.ModelResponse(output=output, usage=usage, **fields)
 
 
-def _model_failure(error: openai.APIError) -> Failure:
+def _model_failure(error: Exception) -> Failure:
     if not isinstance(error, openai.APIStatusError):
-        return steps.model_failure(str(error), None, None)
+        return steps.model_failure(f"{type(error).__name__}: {error}", None, None)
     delay = _retry_after(error.response.headers)
     return steps.model_failure(str(error), error.status_code, delay, {"status": error.status_code})
 
