@@ -158,6 +158,29 @@ async def test_confirm_covers_only_the_previewed_call(shop):
         assert (await call(assistant, "get_result", **target))["status"] == "CANCELLED"
 
 
+async def test_confirm_does_not_resolve_a_later_unit_of_the_same_step(shop):
+    loop = {"for": {"each": "range(3)", "as": "item", "concurrency": 1}, "task": shop.name, "on_failure": "suspend"}
+    async with shop.open(loop), shop.assistant("--allow", "redrive") as assistant:
+        execution = await shop.suspended()
+        arguments = {"execution_id": execution.id, "action": "resolve", "output": "the first receipt"}
+        first = await call(assistant, "redrive", **arguments)
+        shop.is_down = True
+        await execution.redrive(action="resolve", output="by phone")
+        suspended = (it async for it in execution.stream() if (it.event or {}).get("type") == "StepSuspended")
+        units = [(await anext(suspended)).event["step"] for _ in range(2)]
+        second = await call(assistant, "redrive", **arguments, confirm=first["confirm"])
+        assert not second["done"]
+        assert first["preview"]["units"] + second["preview"]["units"] == units
+
+
+async def test_request_id_covers_equal_numbers_in_another_notation(shop):
+    async with shop.open(), shop.assistant("--workflow", shop.name) as assistant:
+        id = (await call(assistant, shop.tool, order="a", cents=5))["request_id"]
+        first = await call(assistant, shop.tool, order="a", cents=5, request_id=id)
+        assert await call(assistant, shop.tool, order="a", cents=5.0, request_id=id) == first
+    assert len(shop.calls) == 1
+
+
 async def test_workflow_starts_once_per_request_id_even_on_another_server(shop, monkeypatch):
     async with shop.open(output=ORDER):
         async with shop.assistant("--workflow", f"{shop.name}*", "--workflow", "missing") as assistant:

@@ -65,8 +65,12 @@ class Changes:
             output=_payload(arguments, "output"),
         )
         response = await self._client.stub.PreviewCommand(request)
-        response.ClearField("events")  # The effects summarise them.
-        return dict(to_json(response))
+        preview = dict(to_json(response))
+        # The effects summarise the events, but name only steps, and a step can have many units.
+        for event in preview.pop("events", ()):
+            if event["type"] == "WorkflowRedriven" and event.get("steps"):
+                preview["units"] = event["steps"]
+        return preview
 
     async def _change(self, action: str, arguments: Json) -> Json:
         arguments = dict(arguments)
@@ -75,7 +79,7 @@ class Changes:
             raise ToolError("this confirm is unknown or was already used; omit it to get a new preview")
         confirmed = self._previews.pop(confirm or "", None)
         preview = await self._preview(action, arguments)
-        plan = action, arguments, [it | {"message": ""} for it in preview.get("effects", ())]  # It can have a time.
+        plan = action, arguments, _comparable(preview)
         if plan == confirmed:
             await self._apply(action, arguments, confirm)
             return {"done": True, "execution_id": arguments["execution_id"]}
@@ -101,6 +105,12 @@ class Changes:
                 await stub.RedriveExecution(redrive)
         except OrbitError as error:
             raise ToolError(f"{error}; call explain_execution before you try again") from None
+
+
+def _comparable(preview: Json) -> Json:
+    """A preview without its texts, which can have times, and without the count of its events."""
+    effects = [it | {"message": ""} for it in preview.get("effects", ())]
+    return preview | {"effects": effects, "warnings": len(preview.get("warnings", ())), "event_count": 0}
 
 
 def _payload(arguments: Json, name: str) -> bytes | None:

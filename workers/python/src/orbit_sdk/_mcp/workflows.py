@@ -125,7 +125,14 @@ class Workflows:
 
 def _request_id(nonce: str, workflow: str, input: Any) -> str:
     """The checksum ties an id to its call without any state, so it outlives the server. A model cannot invent one."""
+    input = json.loads(json.dumps(input), parse_float=_canonical_number)
     return f"{nonce}-{digest(json.dumps([nonce, workflow, input], sort_keys=True))[:8]}"
+
+
+def _canonical_number(text: str) -> int | float:
+    """A model that repeats a call may write 5.0 for 5. A refusal would make it ask for a second id."""
+    number = float(text)
+    return int(number) if number.is_integer() else number
 
 
 def _matches(patterns: list[str], name: str) -> bool:
