@@ -153,6 +153,14 @@ def test_cancel_compensates_two_parallel_bookings(agent):
     assert len(cancels) == 2
 
 
+def test_cancel_during_a_booking_compensates_it_with_its_result(agent):
+    execution, script = agent.begin("interrupted", [call("book", "slow")], "done")
+    agent.provider.wait(lambda: script.calls("book"))
+    execution.cancel()
+    event(execution, "WorkflowCancelled")
+    assert [(it["output"], it["unknown"]) for it in values(script, "cancel")] == [("book slow", False)]
+
+
 def test_invalid_arguments_go_back_to_the_model_and_are_not_compensated(agent):
     execution, script = agent.begin("invalid", [("book", {"hotel": 7})], [call("pay", "90")])
     awaits_approval(execution)
@@ -181,6 +189,16 @@ def test_model_error_fails_the_function(agent, status, requests):
     execution, script = agent.begin(f"status-{status}", errors=[(status, {})] * 4)
     assert event(execution, "WorkflowFailed")["error"]["code"] == "MODEL_ERROR"
     assert len(script.requests) == requests
+
+
+def test_response_that_breaks_off_is_retried(agent):
+    execution, script = agent.begin("truncated", "done", errors=[(200, {"content-length": "999"})])
+    assert (execution.result(), len(script.requests)) == ("done", 2)
+
+
+def test_response_without_an_answer_is_a_model_error(agent):
+    execution, _ = agent.begin("unreadable", 200)
+    assert event(execution, "WorkflowFailed")["error"]["code"] == "MODEL_ERROR"
 
 
 def test_limit_holds_back_a_tool(agent):
@@ -242,6 +260,32 @@ def test_streamed_run_keeps_an_unknown_outcome_from_the_model(agent):
     with pytest.raises(ExecutionFailed, match="the line has dropped"):
         execution.result()
     assert (len(script.requests), len(script.calls("cancel"))) == (2, 1)
+
+
+@only_ai_sdk
+@pytest.mark.parametrize("bookings", [0, 1])
+def test_model_error_fails_a_streamed_run(agent, bookings):
+    execution, script = agent.begin(f"streamed-error-{bookings}", *[[call("book", "Ritz")]] * bookings, 400)
+    assert event(execution, "WorkflowFailed")["error"]["code"] == "MODEL_ERROR"
+    assert len(script.calls("cancel")) == bookings
+
+
+@only_ai_sdk
+def test_calls_with_one_id_are_compensated_with_their_own_arguments(agent):
+    bookings = [call("book", "Ritz"), call("book", "Savoy")]
+    execution, script = agent.begin("one-id", bookings, 400, call_id="call_0")
+    event(execution, "WorkflowFailed")
+    cancels = {it["output"]: it["input"]["value"] for it in values(script, "cancel")}
+    assert cancels == {"book Ritz": "Ritz", "book Savoy": "Savoy"}
+
+
+@only_ai_sdk
+@pytest.mark.parametrize("id", ["unwrapped", "streamed-unwrapped"])
+def test_tool_that_is_not_durable_is_named_before_any_request(agent, id):
+    execution, script = agent.begin(id, [call("book", "Ritz")], "done")
+    message = event(execution, "StepAttemptFailed")["error"]["message"]
+    execution.cancel()
+    assert "the tool book would run outside a step" in message and not script.requests
 
 
 AI_SDK_RESPONSES = [
