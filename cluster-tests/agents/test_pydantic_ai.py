@@ -15,7 +15,7 @@ from fastmcp import FastMCP
 from openai import AsyncOpenAI
 from orbit_agents.provider import Script
 from orbit_sdk import Client, Worker, current_function_context
-from orbit_sdk.pydantic_ai import OrbitDurability
+from orbit_sdk.pydantic_ai import AwaitAnswers, OrbitDurability
 from pydantic import Field, TypeAdapter
 from pydantic_ai import Agent, FunctionToolset, ModelRetry, Tool, ToolReturn
 from pydantic_ai.capabilities import HandleDeferredToolCalls, Hooks
@@ -162,6 +162,21 @@ async def test_early_answer_is_kept(case):
     agent = case.agent([("pay", {})], "done", tools=tools, capabilities=[HandleDeferredToolCalls(ask)])
     assert await case.run(agent.run) == "done"
     assert "denied" in case.script.tool_messages()[0]
+
+
+@pytest.mark.parametrize(("mistakes", "told"), [(2, "paid"), (3, "No valid answer")])
+async def test_invalid_or_partial_answer_makes_the_handler_ask_again(case, mistakes, told):
+    wrong = [True, {"approvals": {"other": True}}, {"approved": True}][:mistakes]
+
+    async def ask(ctx, requests, token):
+        answer = wrong.pop() if wrong else {"approvals": {requests.approvals[0].tool_call_id: True}}
+        async with Client(case.address) as client:
+            await client.signal_by_key(case.name, "agent_answer", answer, key=token)
+
+    tools = [Tool(lambda: "paid", name="pay", requires_approval=True)]
+    agent = case.agent([("pay", {}), ("pay", {})], "done", tools=tools, capabilities=[AwaitAnswers(ask)])
+    assert await case.run(agent.run) == "done"
+    assert [told in message for message in case.script.tool_messages()] == [True, True]
 
 
 async def test_unanswered_approval_times_out(case):

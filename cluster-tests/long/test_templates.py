@@ -25,7 +25,7 @@ def test_new_project_passes_its_tests_and_runs(language, tmp_path):
 
         def run(script):
             options = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT, "timeout": BUILD_TIMEOUT_S}
-            return subprocess.run(["bash", "-ec", script], cwd=tmp_path, env=env, text=True, **options)
+            return subprocess.run(["bash", "-ec", script], cwd=tmp_path, env=env, text=True, check=False, **options)
 
         def output(script):
             result = run(script)

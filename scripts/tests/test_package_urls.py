@@ -20,7 +20,8 @@ def stage(folder, url):
         (folder / name).parent.mkdir(parents=True)
         shutil.copy(ROOT / name, folder / name)
     command = [ROOT / "scripts/add-package-urls", folder, "1.2.3"]
-    return subprocess.run(command, env=os.environ | {"REPOSITORY_URL": url}, capture_output=True, text=True)
+    env = os.environ | {"REPOSITORY_URL": url}
+    return subprocess.run(command, env=env, capture_output=True, text=True, check=False)
 
 
 def links(file):

@@ -29,12 +29,12 @@ from pydantic import JsonValue
 from pydantic_ai import durable_exec as durable
 from pydantic_ai import exceptions, messages
 from pydantic_ai.agent import EventStreamHandler
-from pydantic_ai.capabilities import ValidatedToolArgs, WrapToolExecuteHandler
+from pydantic_ai.capabilities import HandleDeferredToolCalls, ValidatedToolArgs, WrapToolExecuteHandler
 from pydantic_ai.models import Model
 from pydantic_ai.tools import AgentDepsT, RunContext, ToolDefinition
 from pydantic_core import PydanticSerializationError, to_jsonable_python
 
-__all__ = ["ANSWER", "OrbitDurability"]
+__all__ = ["ANSWER", "AwaitAnswers", "OrbitDurability"]
 
 P = TypeVar("P")
 W = TypeVar("W")
@@ -43,6 +43,7 @@ R = TypeVar("R")
 ANSWER: Signal[JsonValue, Any] = Signal("agent_answer", keyed=True)
 """Answers an approval or another external event. Its correlation key is the resume token."""
 
+UNUSABLE_ANSWERS_MAX = 3
 HEARTBEAT_SECONDS = 0.25
 # The framework reports its own tool timeout as a request for a retry, although the tool may have had its effect.
 TIMED_OUT = re.compile(r"Timed out after [\d.e+-]+ seconds\.")
@@ -129,6 +130,36 @@ class OrbitDurability(durable.BaseDurabilityCapability[AgentDepsT]):
             return await super().wrap_tool_execute(ctx, call=call, tool_def=tool_def, args=args, handler=handler)
         finally:
             _CALL.reset(token)
+
+
+class AwaitAnswers(HandleDeferredToolCalls[AgentDepsT]):
+    """A `HandleDeferredToolCalls` that runs its handler again for the calls that an answer has not decided.
+
+    The framework raises an error for an invalid or partial answer, and so would every replay.
+    """
+
+    async def handle_deferred_tool_calls(
+        self, ctx: RunContext[AgentDepsT], *, requests: pydantic_ai.DeferredToolRequests
+    ) -> pydantic_ai.DeferredToolResults:
+        decided, unusable = pydantic_ai.DeferredToolResults(), 0
+        while pending := requests.remaining(decided):
+            if unusable == UNUSABLE_ANSWERS_MAX:
+                message = "No valid answer on this tool call arrived."
+                decided.approvals |= {it.tool_call_id: pydantic_ai.ToolDenied(message) for it in pending.approvals}
+                decided.calls |= {it.tool_call_id: exceptions.ToolFailed(message) for it in pending.calls}
+                break
+            try:
+                answer = await super().handle_deferred_tool_calls(ctx, requests=pending)
+            except exceptions.UserError as error:
+                if not isinstance(error.__cause__, ValueError):
+                    raise
+                _function().log.warning("ignoring an answer: %s", error)
+                answer = None
+            if answer and (answer.approvals or answer.calls):
+                decided.update(answer)
+            else:
+                unusable += 1
+        return decided
 
 
 class _Backend(durable.DurableOperationBackend[object]):
