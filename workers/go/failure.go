@@ -24,8 +24,9 @@ type Failure struct {
 
 	retryAfter time.Duration // unexported, so that it cannot collide in a type that embeds Failure
 
-	cause error
-	stack string // of a panic, for the log
+	cause  error
+	stack  string     // of a panic, for the log
+	origin *StepError // set if a step of a function has failed with it
 }
 
 // Fail returns a retryable failure that had no side effect. The message comes from cause, which may be nil.

@@ -64,7 +64,7 @@ func truncate(text string, size int) string {
 	return strings.ToValidUTF8(text[:min(len(text), size)], "?")
 }
 
-// outbox is a queue of results and task heartbeats, each wrapped in its own message.
+// outbox is a queue of results, task heartbeats and function updates, each wrapped in its own message.
 type outbox []*workerpb.WorkerMessage
 
 // fill moves entries into message, in order, while they fit. An empty message always takes one.
@@ -79,6 +79,7 @@ func (o *outbox) fill(message *workerpb.WorkerMessage, limit int) (size int) {
 		size = grown
 		message.Results = append(message.Results, entry.Results...)
 		message.TaskHeartbeats = append(message.TaskHeartbeats, entry.TaskHeartbeats...)
+		message.FunctionUpdates = append(message.FunctionUpdates, entry.FunctionUpdates...)
 		(*o)[0] = nil
 		*o = (*o)[1:]
 	}

@@ -31,6 +31,9 @@ type session struct {
 	stopping     bool
 	shuttingDown chan struct{}
 	refusal      error
+	functions    *functionHost
+	executing    int         // handlers that have started and not returned
+	backlog      []*delivery // handlers that wait for a slot, which an inline step has borrowed
 
 	stream     *stream // nil while disconnected
 	heartbeats *time.Ticker
@@ -66,6 +69,7 @@ func (s *session) run(stop <-chan struct{}) error {
 			s.heartbeat()
 		case <-poll.C:
 			s.queueTaskHeartbeats()
+			s.functions.sweep()
 		case <-stop:
 			s.Logger.Info("orbit: shutting down", "tasks", len(s.held))
 			s.beginShutdown()
@@ -75,6 +79,7 @@ func (s *session) run(stop <-chan struct{}) error {
 			s.end()
 			return nil
 		}
+		s.functions.advance()
 		s.flush()
 	}
 	s.end()
@@ -106,6 +111,9 @@ func (s *session) receive(st *stream, message *workerpb.NodeMessage) {
 	}
 	for _, task := range message.Tasks {
 		s.accept(task)
+	}
+	for _, response := range message.FunctionResponses {
+		s.functions.onResponse(response)
 	}
 	for _, ack := range message.Acks {
 		s.acknowledged(ack)

@@ -36,6 +36,9 @@ func (s *session) hello() *workerpb.RegisterRequest {
 	for c := range s.handlers {
 		hello.Contracts = append(hello.Contracts, &workerpb.TaskContract{TaskName: c.name, ContractVersion: c.version})
 	}
+	for c := range s.functions.definitions {
+		hello.Contracts = append(hello.Contracts, &workerpb.TaskContract{TaskName: c.name, ContractVersion: c.version})
+	}
 	return hello
 }
 
@@ -103,6 +106,7 @@ func (s *session) connected(st *stream, first *workerpb.NodeMessage) {
 			s.queueTaskHeartbeat(d)
 		}
 	}
+	s.functions.resend()
 	s.receive(st, first)
 	go s.read(st)
 }

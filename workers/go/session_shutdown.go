@@ -21,6 +21,7 @@ func (s *session) beginShutdown() {
 	if !s.stopping {
 		s.stopping = true
 		close(s.shuttingDown)
+		s.functions.wakeAll()
 	}
 }
 
@@ -32,6 +33,7 @@ func (s *session) end() {
 		d.task.setReason(CancelShutdown)
 	}
 	s.cancel()
+	s.functions.close()
 	s.awaitHandlers()
 	if s.refusal == nil {
 		s.saveCheckpoints()

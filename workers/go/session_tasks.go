@@ -27,15 +27,19 @@ type delivery struct {
 	result            *result // nil while the handler runs
 	backoff           backoff
 	delayReason       string // The last one that was logged.
+	// owner is set for an activation and for its inline steps. It counts their slots.
+	owner *activation
 }
 
 func (s *session) accept(task *workerpb.Task) {
 	st := s.stream
+	// An inline step may have borrowed a slot that was on offer.
+	isFull := s.running >= s.Slots && (st.credit == 0 || len(s.functions.definitions) == 0)
 	st.credit = max(st.credit-1, 0)
 	if s.held[task.Token] == nil {
 		// Without a receipt, the node requeues the task. So does a hello in flight, which lacks this token.
 		// Legacy nodes count a missing receipt against the task, so it still runs during shutdown.
-		if s.running >= s.Slots || s.dialer.active || s.stopping && !st.legacy {
+		if isFull || s.dialer.active || s.stopping && !st.legacy {
 			return
 		}
 		s.start(task, st.limits)
@@ -44,6 +48,21 @@ func (s *session) accept(task *workerpb.Task) {
 }
 
 func (s *session) start(task *workerpb.Task, l limits) {
+	d, key := s.hold(task, l), contract{task.TaskName, task.ContractVersion}
+	if function := s.functions.definitions[key]; function != nil {
+		s.functions.activate(function, d, task)
+		return
+	}
+	handler := s.handlers[key]
+	if handler == nil {
+		handler = noHandler
+	}
+	s.addRunning(1)
+	s.enqueue(d, handler.intercepted(s.interceptors), task.Input, l)
+}
+
+// hold lists a task's token in heartbeats, and starts its timeout.
+func (s *session) hold(task *workerpb.Task, l limits) *delivery {
 	d := &delivery{token: task.Token, task: newTask(task, l.payload)}
 	d.heartbeatInterval = min(s.stream.interval, time.Second)
 	if task.HeartbeatTimeoutMs != nil {
@@ -56,13 +75,8 @@ func (s *session) start(task *workerpb.Task, l limits) {
 	} else {
 		d.ctx, d.cancel = context.WithCancel(s.ctx)
 	}
-	handler := s.handlers[contract{task.TaskName, task.ContractVersion}]
-	if handler == nil {
-		handler = noHandler
-	}
 	s.held[d.token] = d
-	s.addRunning(1)
-	s.enqueue(d, handler.intercepted(s.interceptors), task.Input, l)
+	return d
 }
 
 // enqueue starts the handler once no earlier task with the same idempotency key is unfinished.
@@ -76,9 +90,14 @@ func (s *session) enqueue(d *delivery, handler rawHandler, input []byte, l limit
 		})
 	})
 	d.run = func() {
+		if d.returned == nil && s.executing >= s.Slots {
+			s.backlog = append(s.backlog, d)
+			return
+		}
 		if d.returned != nil || d.ctx.Err() != nil || !stopWaiting() {
 			return
 		}
+		s.executing++
 		d.returned = make(chan struct{})
 		started := time.Now()
 		go handler.invoke(d.ctx, d.task, input, func(output []byte, failure *Failure) {
@@ -87,6 +106,8 @@ func (s *session) enqueue(d *delivery, handler rawHandler, input []byte, l limit
 			d.cancel()
 			close(d.returned)
 			s.post(func() {
+				s.executing--
+				s.startBacklog()
 				s.dequeue(key, d)
 				s.finished(d, r.within(l), time.Since(started))
 			})
@@ -97,6 +118,14 @@ func (s *session) enqueue(d *delivery, handler rawHandler, input []byte, l limit
 	}
 	if len(s.byKey[key]) <= 1 {
 		d.run()
+	}
+}
+
+func (s *session) startBacklog() {
+	for len(s.backlog) > 0 && s.executing < s.Slots {
+		next := s.backlog[0]
+		s.backlog = s.backlog[1:]
+		next.run()
 	}
 }
 
@@ -118,6 +147,9 @@ func (d *delivery) cancelByNode() {
 		d.task.setReason(CancelRequested)
 	}
 	d.cancel()
+	if d.owner != nil {
+		d.owner.onCancel(d)
+	}
 }
 
 func (s *session) addRunning(change int) {
@@ -128,8 +160,9 @@ func (s *session) addRunning(change int) {
 }
 
 func (s *session) finished(d *delivery, r result, duration time.Duration) {
-	d.result = &r
-	s.addRunning(-1)
+	if d.owner == nil {
+		s.addRunning(-1)
+	}
 	code := ""
 	if r.failure != nil {
 		code = r.failure.Code
@@ -147,6 +180,15 @@ func (s *session) finished(d *delivery, r result, duration time.Duration) {
 	if s.Hooks.TaskFinished != nil {
 		s.Hooks.TaskFinished(d.task, duration, code)
 	}
+	if d.owner != nil {
+		d.owner.onBodyReturned(d, r)
+	} else {
+		s.report(d, r)
+	}
+}
+
+func (s *session) report(d *delivery, r result) {
+	d.result = &r
 	s.queueResult(d)
 }
 

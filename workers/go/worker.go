@@ -50,6 +50,8 @@ type Worker struct {
 	options      WorkerOptions
 	handlers     map[contract]rawHandler
 	interceptors []TaskInterceptor
+	functions    map[contract]*function // by the contract of their activations
+	limits       FunctionLimits
 }
 
 type contract struct{ name, version string }
@@ -79,7 +81,7 @@ func Handle[In, Out any](worker *Worker, name, version string, handler Handler[I
 // Handlers that outlast the grace period are cancelled, and get 2 s to return.
 // It reconnects as needed, and fails only if the options are invalid or a node refuses the worker permanently.
 func (w *Worker) Run(ctx context.Context) error {
-	if len(w.handlers) == 0 {
+	if len(w.handlers)+len(w.functions) == 0 {
 		return errors.New("orbit: the worker has no tasks; call Handle before Run")
 	}
 	if w.options.Slots < 1 || w.options.Slots > maxSlots {
@@ -107,5 +109,6 @@ func (w *Worker) Run(ctx context.Context) error {
 		interceptors: w.interceptors, shuttingDown: make(chan struct{}), client: client,
 		dialer: dialer{node: rand.N(len(nodes.addresses)), mayRetryToken: true},
 	}
+	s.functions = newFunctionHost(s, w)
 	return s.run(ctx.Done())
 }

@@ -130,6 +130,7 @@ func main() {
 	orbit.Handle(worker, "block", "1.0.0", block)
 	orbit.Handle(worker, "beat", "1.0.0", beat)
 	orbit.Handle(worker, "big", "1.0.0", big)
+	registerFunction(worker)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := worker.Run(ctx); err != nil {

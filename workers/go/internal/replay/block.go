@@ -1,0 +1,156 @@
+package replay
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"strings"
+)
+
+const (
+	maxCodeBytes    = 200
+	maxMessageBytes = 8 << 10
+)
+
+// Iteration is the result of one iteration of a repeat.
+type Iteration struct {
+	Done  bool            `json:"done"`
+	Value json.RawMessage `json:"value"`
+}
+
+func (r *Replay) enterOperation(co *coroutine, f *Future) {
+	switch step, op := f.step, &f.op; op.Spec.Kind {
+	case Scope:
+		r.enterBlock(step, func() Outcome { return op.Code(step.spec.Excerpt) })
+	case Race:
+		r.enterRace(co, f)
+	case Repeat:
+		r.openBlock(step)
+		first := 1
+		if r.past == nil {
+			first = cmp.Or(r.journal.lastIterations[step.key], 1)
+		}
+		r.iterate(step, op, first, op.State)
+	}
+}
+
+func (r *Replay) enterBlock(step *Step, code Code) {
+	r.openBlock(step)
+	step.block.main = r.spawn(step, nil, code)
+}
+
+// iterate begins an iteration. The engine adds those by itself.
+func (r *Replay) iterate(repeat *Step, op *Operation, number int, state []byte) {
+	step := newStep(fmt.Sprintf("%s#%d", repeat.key, number), repeat.spec, repeat)
+	step.owner, step.handling = repeat.owner, repeat.handling
+	step.onResult = func(result *Record) {
+		var iteration Iteration
+		if result.Error == nil && json.Unmarshal(result.Payload, &iteration) == nil && !iteration.Done {
+			r.iterate(repeat, op, number+1, iteration.Value)
+		} else {
+			r.leave(repeat)
+		}
+	}
+	r.track(step, r.journal.take(step.key))
+	if r.mayEnter(step) {
+		r.enterBlock(step, func() Outcome { return op.Iterate(state, number) })
+		step.block.main.parent = repeat.owner
+	}
+}
+
+// onOutcome runs in a coroutine whose code has ended.
+func (r *Replay) onOutcome(co *coroutine, outcome Outcome) {
+	step := co.block
+	step.block.coroutines.delete(co)
+	switch {
+	case outcome.IsPanic:
+		// It replaces the report of a deferred call that has used the Flow meanwhile.
+		r.fault = nil
+		r.fail(outcome.Fault)
+	case r.Fault() != nil:
+	case outcome.Continues && co != r.root.block.main:
+		r.invalid("the code at %s continues as new inside a block or orbit.Go; only the function itself can", r.continuation)
+	case co.future != nil:
+		r.refuseUnstarted(co, &outcome)
+		co.future.finish(Result{Outcome: &outcome})
+	case outcome.Fault != nil:
+		r.fail(outcome.Fault)
+	case outcome.Cause != "":
+		r.end(step, Entry{Action: "fail", Cause: outcome.Cause})
+	case outcome.Failure != nil:
+		r.endWithFailure(step, &outcome)
+	default:
+		r.refuseUnstarted(co, &outcome)
+		step.block.outcome = &outcome
+		r.endings.add(step)
+	}
+}
+
+func (r *Replay) endWithFailure(step *Step, outcome *Outcome) {
+	if len(outcome.Details) > r.MaxPayloadBytes {
+		r.invalid("%s: %s", step, r.tooLarge("failure", outcome.Details))
+		return
+	}
+	cut := func(text string, size int) string { return strings.ToValidUTF8(text[:min(len(text), size)], "?") }
+	r.end(step, Entry{
+		Action: "fail", Payload: outcome.Details,
+		ErrorCode: cut(outcome.Failure.Code, maxCodeBytes), ErrorMessage: cut(outcome.Failure.Message, maxMessageBytes),
+	})
+}
+
+func (r *Replay) end(step *Step, entry Entry) {
+	r.returnUnread(step)
+	entry.Step = step.key
+	r.push(step, entry)
+	if len(step.block.counts) == 0 && step.isNew {
+		if iterationOf(step.key) > 0 {
+			step.parent.spec.Excerpt = withoutSteps
+		} else if step.spec.Excerpt == "" {
+			step.spec.Excerpt = withoutSteps
+		}
+	}
+	r.leave(step)
+}
+
+// NoteContinuation notes that the code has created the error with which it continues as new.
+func (r *Replay) NoteContinuation() {
+	if co, source := r.enter(forStep); co != nil {
+		r.continuation = source
+	}
+}
+
+// finishBlock sends the return of a block, or the continuation of the function. The value is encoded only now, so
+// that it has what the listeners have added to it.
+func (r *Replay) finishBlock(step *Step) {
+	outcome := step.block.outcome
+	data, err := r.definition.Encode(outcome.Value)
+	problem := r.looseEnd(step)
+	switch {
+	case problem != "":
+	case err != nil:
+		problem = fmt.Sprintf("%s: its result is not JSON: %v", step, err)
+	case len(data) > r.MaxPayloadBytes:
+		problem = fmt.Sprintf("%s: %s", step, r.tooLarge("result", data))
+	case step == r.root && r.continuation != "" && !outcome.Continues:
+		problem = fmt.Sprintf("the code at %s does not return the error of ContinueAsNew", r.continuation)
+	}
+	switch {
+	case problem != "" && !step.isPast && r.blockTrial == nil:
+		r.invalid("%s", problem)
+	case outcome.Continues:
+		r.continueAsNew(data)
+	default:
+		r.end(step, Entry{Action: "return", Payload: data})
+	}
+}
+
+func (r *Replay) continueAsNew(input []byte) {
+	r.passSignalsOn(input)
+	r.returnUnread(r.root)
+	spec := Spec{Kind: ContinueAsNew, Digest: Digest(input), Source: r.continuation}
+	step := newStep(r.Path+".continue_as_new@1", spec, r.root)
+	if r.journal.take(step.key) == nil {
+		r.push(step, Entry{Action: "add", Step: step.key, Payload: input})
+	}
+	r.leave(r.root)
+}

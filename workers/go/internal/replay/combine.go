@@ -1,0 +1,101 @@
+package replay
+
+// begin starts the members of a combinator. It returns nil if the Flow is used out of turn.
+func (r *Replay) begin(futures []*Future) (*coroutine, string) {
+	co, source := r.enter(forStep)
+	if co == nil {
+		return nil, source
+	}
+	for _, f := range futures {
+		if f == nil || f.creator == nil || f.race != nil {
+			co.misuse("the code at %s waits for a future that is nil, or is a branch of a race", source)
+		}
+		f.start(co, source)
+	}
+	return co, source
+}
+
+// earliest returns the index of the matching future that has finished first, or -1.
+func earliest(futures []*Future, matches func(*Future) bool) int {
+	first := -1
+	for i, f := range futures {
+		if f.finished > 0 && matches(f) && (first < 0 || f.finished < futures[first].finished) {
+			first = i
+		}
+	}
+	return first
+}
+
+// Select returns the index of the future that has finished first. The others go on.
+func (r *Replay) Select(futures []*Future) int {
+	co, source := r.begin(futures)
+	if co == nil {
+		return 0
+	}
+	if len(futures) == 0 {
+		co.misuse("the Select at %s has no futures", source)
+	}
+	for _, f := range futures {
+		f.isSelected = true
+	}
+	first := -1
+	co.await(source, futures, func() bool {
+		first = earliest(futures, func(*Future) bool { return true })
+		return first >= 0
+	})
+	co.giveUp(futures, first)
+	return first
+}
+
+// All returns the index of the future that has failed first, or -1 when all have succeeded.
+func (r *Replay) All(futures []*Future) int {
+	co, source := r.begin(futures)
+	if co == nil {
+		return -1 // Each Get then returns an error.
+	}
+	failed := -1
+	co.await(source, futures, func() bool {
+		failed = earliest(futures, (*Future).hasFailed)
+		for _, f := range futures {
+			if f.finished == 0 {
+				return failed >= 0
+			}
+		}
+		return true
+	})
+	if failed >= 0 {
+		co.giveUp(futures, failed)
+	}
+	return failed
+}
+
+// giveUp reads one future. The code need not come back to the others.
+func (co *coroutine) giveUp(futures []*Future, winner int) {
+	co.read(futures[winner])
+	for _, f := range futures {
+		f.setLoser(!f.isRead && !f.isCancelled && len(f.waiters) == 0)
+	}
+}
+
+func (f *Future) setLoser(isLoser bool) {
+	if block := f.creator.block.block; block != nil && isLoser {
+		block.losers.add(f)
+	} else if block != nil {
+		block.losers.delete(f)
+	}
+	f.isLoser = isLoser
+}
+
+func (f *Future) hasFailed() bool {
+	return f.result.Error != nil || f.result.Outcome != nil && f.result.Outcome.Err != nil
+}
+
+// isGivenUp reports whether the future has lost, or belongs to a coroutine that has.
+func (f *Future) isGivenUp() bool {
+	for co := f.creator; co != nil && co.block == f.creator.block; co = co.parent {
+		if co.future != nil && co.future.isLoser {
+			return true
+		}
+	}
+	return f.isLoser
+}

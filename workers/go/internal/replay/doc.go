@@ -1,0 +1,22 @@
+// Package replay runs the code of a durable function against its journal, without any I/O.
+//
+// The code runs in coroutines: goroutines of which only one runs at a time. A turn delivers one result, and lasts
+// until all coroutines are blocked. Results are delivered in history order, both live and in a replay. Entries are
+// withheld until the code has requested every recorded step. docs/function-protocol.md has the rules.
+//
+// In reading order:
+//
+//	protocol.go, key.go     entries, records, specs and the keys of steps
+//	replay.go               turns, and the delivery of results
+//	coroutine.go            the scheduler
+//	caller.go, monitor.go   source lines, and code that runs out of turn or never yields
+//	future.go, combine.go   what the code holds and waits for
+//	step.go, request.go     open steps, and their match with the journal
+//	journal.go, outbox.go   what is recorded, and what is to be sent
+//	block.go, race.go       scopes, loops and races
+//	ending.go, unhandled.go the end of a block, and work that the code leaves behind
+//	signals.go              signals that go back to the buffer
+//	carry_over.go           signals that pass to the next run
+//	late.go, past.go        trials for late steps and for finished blocks
+//	moves.go, divergence.go effects that may have moved, and the messages for changed code
+package replay

@@ -1,0 +1,164 @@
+package replay
+
+import (
+	"slices"
+	"time"
+)
+
+// A return waits until the background code of its block has handled the signals that it has received. Meanwhile the
+// block is ending: its code goes on, but gets no further signal.
+
+// Beyond one of these, the code after a signal counts as an endless poll, which would hold the end for ever.
+const (
+	maxHandlingSteps  = 1_000
+	maxRepeatedSleeps = 20
+	maxRepeatedSleep  = time.Minute
+)
+
+// handling is the work that one signal has led to.
+type handling struct {
+	// listener has received the signal.
+	listener  *coroutine
+	steps     int
+	sleeps    map[string]int64
+	isPolling bool
+}
+
+func (h *handling) onDelivery(step *Step) {
+	h.steps++
+	h.isPolling = h.steps >= maxHandlingSteps || h.isEndless(step)
+	if step.spec.Kind.isSleep() && !step.isTimeLimit() {
+		if h.sleeps == nil {
+			h.sleeps = map[string]int64{}
+		}
+		h.sleeps[namePath(step.key)]++
+	}
+}
+
+func (h *handling) isEndless(step *Step) bool {
+	if h.isPolling || !step.spec.Kind.isSleep() || step.spec.Ms == nil || len(h.sleeps) == 0 {
+		return h.isPolling
+	}
+	repeats := h.sleeps[namePath(step.key)]
+	return repeats > maxRepeatedSleeps || repeats**step.spec.Ms > maxRepeatedSleep.Milliseconds()
+}
+
+// isTimeLimit is true for a sleep that only bounds other steps.
+func (s *Step) isTimeLimit() bool {
+	isInBranch := s.parent.parent != nil && s.parent.parent.spec.Kind == Race && !s.parent.hasActed
+	return s.spec.Kind.isSleep() && (s.future.isSelected || s.parent.spec.Kind == Race || isInBranch)
+}
+
+// noteWait remembers the name paths of the blocks around a wait, because a replay may skip the finished ones.
+func (r *Replay) noteWait(key string) {
+	if ParentOf(key) == r.Path {
+		return
+	}
+	if r.waitingBlocks == nil {
+		r.waitingBlocks = map[string]bool{}
+	}
+	for block := range blocksAround(namePath(key)) {
+		r.waitingBlocks[block] = true
+	}
+}
+
+func (r *Replay) hasWaits(step *Step) bool {
+	return step.spec.Kind.isBlock() && len(r.waitingBlocks) > 0 && r.waitingBlocks[namePath(step.key)]
+}
+
+func (r *Replay) noteSignal(step *Step, result *Record) {
+	if step.spec.Kind == Await && result.IsRevocable {
+		notePendingSignal(step)
+	} else if step.spec.Kind != Await && step.handling != nil {
+		step.handling.onDelivery(step)
+	}
+}
+
+// onRead begins a handling if the result has brought a signal to the coroutine.
+func (r *Replay) onRead(co *coroutine, f *Future) {
+	if !r.definition.HasSignals || f.hasFailed() {
+		return
+	}
+	if f.co != nil {
+		if f.co.handling != nil && f.co.handling.listener.descendsFrom(f.co) {
+			co.handling = &handling{listener: co}
+		}
+		return
+	}
+	step := f.step
+	if step == nil {
+		return
+	}
+	// A block that begins in an ending one gets no signal.
+	if step.spec.Kind == Await || r.hasWaits(step) && !(r.isEnding(step) && co.handling != nil) {
+		co.handling = &handling{listener: co}
+	}
+	if step.isRevocable() {
+		co.taken = append(co.taken[:min(len(co.taken), 1)], step) // Only a single one can go back.
+		step.isReadByMain = co == r.root.block.main
+		r.carryOver.onRead(r, step)
+	}
+}
+
+func (r *Replay) isEnding(step *Step) bool {
+	for block := step.parent; block != nil && r.endings.len() > 0; block = block.parent {
+		if r.endings.has(block) {
+			return true
+		}
+	}
+	return false
+}
+
+// withholds is true if the code must not get this result.
+func (r *Replay) withholds(step *Step, result *Record) bool {
+	isUnrecorded := step.isPast && step.isNew && step.lateRoot != step
+	return r.journal.returned[step.key] || (result.IsRevocable || isUnrecorded) && r.isEnding(step)
+}
+
+// endIdleBlocks ends the innermost block whose listeners are idle, and reports whether there was one.
+func (r *Replay) endIdleBlocks() bool {
+	if r.endings.len() == 0 || r.Fault() != nil {
+		return false
+	}
+	endings := r.endings.sorted()
+	slices.SortStableFunc(endings, func(a, b *Step) int { return b.depth - a.depth })
+	for _, block := range endings {
+		open := block.block.open.sorted()
+		isBusy := func(step *Step) bool { return r.isBusy(step, block) }
+		if len(open) == 0 || !r.isBehind(block) && !slices.ContainsFunc(open, isBusy) {
+			r.finishBlock(block)
+			return true
+		}
+	}
+	return false
+}
+
+// isBehind is true if the first run has waited longer, for a reason that a replay may not see.
+func (r *Replay) isBehind(block *Step) bool {
+	switch {
+	case block.isPast:
+		return r.blockTrial != nil && r.blockTrial.missingIn[block.key] > 0
+	case block == r.root:
+		return !r.journal.isReplayed()
+	}
+	return !r.journal.isReplayedBelow(block.key)
+}
+
+func (r *Replay) isBusy(step, ending *Step) bool {
+	switch {
+	case isOwn(step.key), step.spec.Kind == Await, step.isRevocable(), step.isTimeLimit(), step.isCancelled:
+		return false
+	case step.future != nil && step.future.isGivenUp():
+		return false
+	case step.block != nil && step.block.open.len() > 0:
+		return slices.ContainsFunc(step.block.open.sorted(), func(inner *Step) bool { return r.isBusy(inner, ending) })
+	case step.block == nil && r.hasWaits(step):
+		return true
+	}
+	return step.isOfListener(ending) && !step.handling.isEndless(step)
+}
+
+// isOfListener is true if the step handles a signal that the ending code has not waited for itself.
+func (s *Step) isOfListener(ending *Step) bool {
+	return s.handling != nil && s.handling.listener != ending.block.main && s.handling.listener.block.isInside(ending)
+}

@@ -1,0 +1,111 @@
+package replay
+
+import "slices"
+
+// The node returns the signals of the results after an entry's seen. It cannot know of a delivered result that no code
+// has read, so those are cancelled here. A replay needs no record of that choice: the step then has the result
+// STEP_CANCELLED, which no code reads either.
+
+// noteRequest tells the blocks and coroutines around a new step what it does.
+func (r *Replay) noteRequest(step *Step) {
+	kind := step.spec.Kind
+	if !r.definition.HasSignals || kind != Await && !kind.isAction() {
+		return
+	}
+	noteKeeper(step)
+	note := func(hasActed *bool, signals *[]string) {
+		if kind != Await {
+			*hasActed = true
+		} else if signal := step.spec.signal(); !slices.Contains(*signals, signal) && len(*signals) < maxNotedSignals {
+			*signals = append(*signals, signal)
+		}
+	}
+	for block := step; block.parent != nil; block = block.parent {
+		note(&block.hasActed, &block.signals)
+	}
+	for co := step.owner; co != nil; co = co.parent {
+		note(&co.hasActed, &co.signals)
+	}
+	if kind == Await {
+		r.noteWait(step.key)
+	}
+}
+
+// maxNotedSignals bounds the list of a loop that waits for ever new correlation keys.
+const maxNotedSignals = 32
+
+// replaceLosers cancels the futures that have lost a Select, and would take the signal of a new wait.
+func (r *Replay) replaceLosers(co *coroutine, wait *Spec) {
+	for block := co.block; block != nil; block = block.parent {
+		for _, f := range block.block.losers.sorted() {
+			var isRival bool
+			if f.co != nil {
+				isRival = !f.co.hasActed && slices.Contains(f.co.signals, wait.signal()) && !co.descendsFrom(f.co)
+			} else {
+				isRival = !f.step.hasActed && slices.Contains(f.step.signals, wait.signal()) && !co.block.isInside(f.step)
+			}
+			if isRival {
+				f.cancel()
+			}
+		}
+	}
+}
+
+// returnUnread precedes the entry that ends or cancels a block.
+func (r *Replay) returnUnread(step *Step) {
+	if step.block == nil || !r.definition.HasSignals {
+		return
+	}
+	for _, f := range step.block.unread.sorted() {
+		if f.co != nil {
+			r.revokeHelper(f)
+		} else if f.step.isDelivered {
+			r.revoke(f.step)
+		}
+	}
+	for _, inner := range step.block.open.sorted() {
+		if inner.isWithheld {
+			r.revoke(inner)
+		}
+		r.returnUnread(inner)
+	}
+}
+
+// revokeHelper gives back the signal of a finished coroutine that has lost a Select, and has only waited for it.
+func (r *Replay) revokeHelper(f *Future) bool {
+	co := f.co
+	if f.finished == 0 || !f.isLoser || co.hasActed || len(co.taken) != 1 || !r.mayRevoke(co.taken[0]) {
+		return false
+	}
+	r.takeBack(co.taken[0])
+	return true
+}
+
+// mayRevoke is false while later steps are recorded. Entries are applied in order, so the result stands.
+func (r *Replay) mayRevoke(step *Step) bool {
+	return step.isRevocable() && step.parent.block != nil && !step.parent.isPast && r.journal.isReplayed()
+}
+
+// revoke takes back a result that no code has read. The step then waits for its second result.
+func (r *Replay) revoke(step *Step) {
+	if !r.mayRevoke(step) {
+		return
+	}
+	if step.isDelivered {
+		r.add(step)
+		step.future.finished = 0
+	}
+	r.takeBack(step)
+}
+
+// takeBack has the node return the signal of a revocable result.
+func (r *Replay) takeBack(step *Step) {
+	seen := min(r.seen, step.result.Seq-1)
+	step.result, step.isDelivered, step.isWithheld, step.isStopping = nil, false, false, true
+	// The entries of a step that was finished when the replay began would be dropped.
+	subject := step
+	if step.isPast {
+		subject = step.parent
+	}
+	r.pushSeen(subject, Entry{Action: "cancel", Step: step.key}, seen)
+}
