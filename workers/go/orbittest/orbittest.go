@@ -5,6 +5,8 @@
 //	orbit.Handle(worker, "payments.charge", "1.0.0", charge)
 //	node.RunWorker(t, worker)
 //	err := node.Client.Deploy(t.Context(), workflow)
+//
+// [RunCases] and [Explore] test durable functions without a node, in simulated time.
 package orbittest
 
 import (

@@ -19,4 +19,5 @@
 //	carry_over.go           signals that pass to the next run
 //	late.go, past.go        trials for late steps and for finished blocks
 //	moves.go, divergence.go effects that may have moved, and the messages for changed code
+//	history.go              journals from the events of a run
 package replay
