@@ -1,0 +1,125 @@
+package functiontest
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"orbit-sdk/orbit"
+)
+
+func TestALoopOverTwoSignalsGetsEachOnce(t *testing.T) {
+	choices := map[string]func(f *flow, a, b *orbit.Future[int]) orbit.AnyFuture{
+		"Select": func(f *flow, a, b *orbit.Future[int]) orbit.AnyFuture { return orbit.Select(f, a, b) },
+		"Race": func(f *flow, a, b *orbit.Future[int]) orbit.AnyFuture {
+			winner, _ := orbit.Race(f, "next", a, b).Get()
+			return winner
+		},
+	}
+	for name, choose := range choices {
+		t.Run(name, func(t *testing.T) {
+			x := newFixture(t)
+			x.limits.MaxIdle = -1
+			code := func(f *flow, _ int) (total int, _ error) {
+				for range 10 {
+					value, _ := choose(f, orbit.Wait(f, "a", note), orbit.Wait(f, "b", proceed)).(*orbit.Future[int]).Get()
+					total += value
+				}
+				return total, nil
+			}
+			x.release(code)
+			x.stop()
+			r := x.start(1)
+			r.send("note", 1, 2, 4, 8, 16)
+			r.send("proceed", 32, 64, 128, 256, 512)
+			x.release(code)
+			r.wantResult(1023)
+		})
+	}
+}
+
+func TestAReturnWaitsForTheListener(t *testing.T) {
+	x, resume := newFixture(t), make(chan struct{})
+	slow := func(ctx context.Context, text string) (int, error) { <-resume; return x.effect(ctx, text) }
+	r := x.launch(func(f *flow, _ int) (int, error) {
+		orbit.Go(f, func(f *flow) (int, error) {
+			for {
+				n, _ := orbit.Wait(f, "transfer", note).Get()
+				orbit.Step(f, "debit", slow, fmt.Sprint("debit", n)).Get()
+				orbit.Step(f, "credit", x.effect, fmt.Sprint("credit", n)).Get()
+			}
+		})
+		return orbit.Wait(f, "close", proceed).Get()
+	})
+	r.send("note", 1, 2)
+	r.await("StepDispatched", "debit")
+	r.send("proceed", 5)
+	r.await("StepSucceeded", "close")
+	close(resume)
+	r.wantResult(5)
+	x.wantEffects("debit1 credit1")
+}
+
+func TestASignalThatOnlySetAFlagReachesTheNextRun(t *testing.T) {
+	r := newFixture(t).launch(func(f *flow, _ int) (int, error) {
+		if f.Run() > 1 {
+			return orbit.Wait(f, "carried", note, orbit.Timeout(time.Millisecond)).Get()
+		}
+		isStopped := false
+		orbit.Go(f, func(f *flow) (int, error) {
+			orbit.Wait(f, "stop", note).Get()
+			isStopped = true
+			return 0, nil
+		})
+		if f.Sleep("check", 0).Get(); isStopped {
+			return 0, nil
+		}
+		orbit.Wait(f, "period", proceed).Get()
+		return 0, f.ContinueAsNew(2)
+	})
+	r.await("StepAdded", "period")
+	r.send("note", 7)
+	r.send("proceed", 1)
+	r.wantResult(7)
+}
+
+// collect stores signals in a variable until the signal proceed, and then adds the next one.
+func collect(onSignal func()) code {
+	return func(f *flow, _ int) (total int, _ error) {
+		all := orbit.Scope(f, "all", func(f *flow) (int, error) {
+			for {
+				n, _ := orbit.Wait(f, "item", note).Get()
+				total += n
+				onSignal()
+			}
+		})
+		orbit.Race(f, "window", all, orbit.Wait(f, "close", proceed)).Get()
+		next, _ := orbit.Wait(f, "next", note).Get()
+		return total + next, nil
+	}
+}
+
+func TestALoserNeverKeepsASignalThatWentBack(t *testing.T) {
+	t.Run("while no worker runs", func(t *testing.T) {
+		x := newFixture(t)
+		r := x.launch(collect(func() {}))
+		r.await("StepAdded", "item")
+		x.stop()
+		r.send("note", 7)
+		r.send("proceed", 1)
+		r.await("SignalReturned", "item")
+		x.release(collect(func() {}))
+		r.wantResult(7)
+	})
+	t.Run("while the code runs", func(t *testing.T) {
+		received, resume := make(chan bool, 10), make(chan struct{})
+		r := newFixture(t).launch(collect(func() { received <- true; <-resume }))
+		r.send("note", 7)
+		<-received
+		r.send("proceed", 1)
+		r.await("SignalReturned", "item")
+		close(resume)
+		r.wantResult(7)
+	})
+}

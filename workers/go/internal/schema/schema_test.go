@@ -1,0 +1,45 @@
+package schema
+
+import (
+	"encoding/json"
+	"net"
+	"reflect"
+	"testing"
+	"time"
+)
+
+type base struct {
+	ID     uint
+	Hidden int `json:"name"`
+}
+
+type tree struct {
+	base
+	Name     string  `json:"name"`
+	Note     string  `json:"note,omitempty"`
+	Count    int64   `json:"count,string"`
+	Secret   string  `json:"-"`
+	Children []*tree `json:"children"`
+}
+
+// Deployed documents have these schemas.
+func TestSchemasNeverChange(t *testing.T) {
+	for typ, want := range map[reflect.Type]string{
+		reflect.TypeFor[any]():                `{}`,
+		reflect.TypeFor[struct{}]():           `{}`,
+		reflect.TypeFor[json.RawMessage]():    `{}`,
+		reflect.TypeFor[net.IP]():             `{}`,
+		reflect.TypeFor[time.Duration]():      `{"type":"integer"}`,
+		reflect.TypeFor[*time.Time]():         `{"type":["string","null"]}`,
+		reflect.TypeFor[[]byte]():             `{"type":["string","null"]}`,
+		reflect.TypeFor[[2]bool]():            `{"items":{"type":"boolean"},"type":"array"}`,
+		reflect.TypeFor[map[string]float64](): `{"additionalProperties":{"type":"number"},"type":["object","null"]}`,
+		reflect.TypeFor[tree](): `{"properties":{"ID":{"minimum":0,"type":"integer"},` +
+			`"children":{"items":{},"type":["array","null"]},"count":{},"name":{"type":"string"},` +
+			`"note":{"type":"string"}},"required":["ID","count","name"],"type":"object"}`,
+	} {
+		if got, err := json.Marshal(For(typ)); string(got) != want {
+			t.Errorf("%s: got %s (%v), want %s", typ, got, err, want)
+		}
+	}
+}
