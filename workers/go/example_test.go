@@ -1,0 +1,124 @@
+package orbit_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"log/slog"
+	"strings"
+	"time"
+
+	"orbit-sdk/orbit"
+	"orbit-sdk/orbit/orbittest"
+)
+
+// show runs the function that register returns on a throwaway node, and prints its result or its error code.
+func show(register func(*orbit.Worker) orbit.Dependency, name string, input any, signals ...func(*orbit.Execution)) {
+	node, err := orbittest.NewNode(orbittest.Options{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer node.Close()
+	ctx, stop := context.WithCancel(context.Background())
+	worker := orbit.NewWorker(node.Address, orbit.WorkerOptions{Logger: slog.New(slog.DiscardHandler)})
+	if err := node.Client.DeployFunction(ctx, register(worker)); err != nil {
+		log.Panic(err)
+	}
+	stopped := make(chan error)
+	go func() { stopped <- worker.Run(ctx) }()
+	defer func() { stop(); <-stopped }()
+	execution, err := node.Client.Start(ctx, name, input, orbit.StartOptions{})
+	if err != nil {
+		log.Panic(err)
+	}
+	for _, send := range signals {
+		send(execution)
+	}
+	var result any
+	if failure, ok := errors.AsType[*orbit.ExecutionError](execution.Result(ctx, &result)); ok {
+		result = failure.Code
+	}
+	fmt.Println(result)
+}
+
+func shout(_ context.Context, text string) (string, error) { return strings.ToUpper(text), nil }
+
+func ExampleFunction() {
+	show(func(worker *orbit.Worker) orbit.Dependency {
+		return orbit.Function(worker, "greet", "1.0.0", func(f *orbit.Flow, name string) (string, error) {
+			if _, err := f.Sleep("pause", 10*time.Millisecond).Get(); err != nil {
+				return "", err
+			}
+			return orbit.Step(f, "shout", shout, "hello, "+name).Get()
+		})
+	}, "greet", "Ada")
+	// Output: HELLO, ADA
+}
+
+func ExampleCompensate() {
+	charge := func(_ context.Context, cents int) (string, error) { return "receipt-1", nil }
+	refund := func(_ context.Context, step orbit.Compensation[int, string]) (any, error) {
+		fmt.Println("refunded", step.Input, "cents of", *step.Output)
+		return nil, nil
+	}
+	show(func(worker *orbit.Worker) orbit.Dependency {
+		refund := orbit.HandleTask(worker, "payments.refund", "1.0.0", refund)
+		return orbit.Function(worker, "order", "1.0.0", func(f *orbit.Flow, cents int) (string, error) {
+			if _, err := orbit.Step(f, "pay", charge, cents, orbit.Compensate(refund)).Get(); err != nil {
+				return "", err
+			}
+			return "", orbit.Fail("SOLD_OUT", nil)
+		}, orbit.Uses(refund))
+	}, "order", 500)
+	// Output:
+	// refunded 500 cents of receipt-1
+	// SOLD_OUT
+}
+
+func ExampleRace() {
+	approved := orbit.SignalRef[string]("approved")
+	approve := func(execution *orbit.Execution) {
+		if err := execution.Signal(context.Background(), "approved", "Grace"); err != nil {
+			log.Panic(err)
+		}
+	}
+	show(func(worker *orbit.Worker) orbit.Dependency {
+		return orbit.Function(worker, "review", "1.0.0", func(f *orbit.Flow, _ any) (string, error) {
+			review := orbit.Wait(f, "review", approved)
+			winner, err := orbit.Race(f, "answer", review, f.Sleep("day", 24*time.Hour)).Get()
+			if winner != review {
+				return "", orbit.Fail("EXPIRED", err)
+			}
+			reviewer, err := review.Get()
+			return "approved by " + reviewer, err
+		}, orbit.Uses(approved))
+	}, "review", nil, approve)
+	// Output: approved by Grace
+}
+
+func ExampleAll() {
+	show(func(worker *orbit.Worker) orbit.Dependency {
+		return orbit.Function(worker, "chorus", "1.0.0", func(f *orbit.Flow, words []string) ([]string, error) {
+			var steps []*orbit.Future[string]
+			for _, word := range words {
+				steps = append(steps, orbit.Step(f, "shout", shout, word, orbit.Key(word)))
+			}
+			return orbit.All(f, steps...)
+		})
+	}, "chorus", []string{"one", "two", "three"})
+	// Output: [ONE TWO THREE]
+}
+
+func ExampleRepeat() {
+	double := func(_ context.Context, n int) (int, error) { return 2 * n, nil }
+	show(func(worker *orbit.Worker) orbit.Dependency {
+		return orbit.Function(worker, "grow", "1.0.0", func(f *orbit.Flow, goal int) (int, error) {
+			return orbit.Repeat(f, "round", 1, func(f *orbit.Flow, size, _ int) (int, bool, error) {
+				size, err := orbit.Step(f, "double", double, size).Get()
+				return size, size >= goal, err
+			}).Get()
+		}, orbit.IsolatedBlocks())
+	}, "grow", 100)
+	// Output: 128
+}
