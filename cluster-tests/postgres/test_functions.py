@@ -7,7 +7,7 @@ from dataclasses import dataclass
 import psycopg
 import pytest
 from orbit_nodes.sandbox import ROOT, until
-from orbit_postgres.programs import LANGUAGES, await_status
+from orbit_postgres.programs import COMMANDS, LANGUAGES, await_status
 from orbit_postgres.servers import HANG_IN_COMMIT
 from orbit_sdk import BlobRef, Blobs, Client, Failure, FolderStore, FunctionContext, Worker, testing
 from orbit_sdk.postgres import Database
@@ -65,11 +65,13 @@ def test_an_inline_step_in_python_commits_once_and_is_compensated(sandbox, datab
     asyncio.run(main())
 
 
-@pytest.mark.parametrize("language", {"typescript"} & set(LANGUAGES))
+@pytest.mark.parametrize("language", sorted({"typescript", "go"} & set(LANGUAGES)))
 def test_an_inline_step_commits_once_and_is_compensated(sandbox, database, language):
     node = sandbox.dev(cluster_shards=1)
     program = ROOT / "workers/typescript/dist/conformance/postgres-function.js"
-    sandbox.spawn(language, ["node", program, node.address("grpc"), database.url("shop"), "."])
+    places = node.address("grpc"), database.url("shop")
+    commands = {"typescript": ["node", program, *places, "."], "go": [*COMMANDS["go"], "function", *places]}
+    sandbox.spawn(language, commands[language])
     check_regret(node, database)
 
 

@@ -4,6 +4,8 @@
 //	orbit.Handle(worker, "wallet.debit", "1.0.0", orbitpg.Transaction(db, debit))
 //	orbit.Handle(worker, "wallet.refund", "1.0.0", orbitpg.Compensation(db, refund))
 //
+// In a durable function, [Step] is an inline step with the same guarantee.
+//
 // The protocol is in the SQL functions. An attempt is: BEGIN, orbit.begin_…, the body, orbit.finish, COMMIT.
 package orbitpg
 
@@ -74,6 +76,26 @@ func Transaction[In, Out any](db Database, body Body[In, Out]) Handler {
 			run:       func(tx pgx.Tx, _ []byte) ([]byte, error) { return body.call(ctx, input, tx) },
 		})
 	}
+}
+
+// Step returns an inline step of a durable function whose body is a [Transaction].
+func Step[In, Out any](
+	f *orbit.Flow, name string, db Database, body Body[In, Out], input In, options ...orbit.Option,
+) *orbit.Future[Out] {
+	transaction := Transaction(db, body)
+	return orbit.Step(f, name, func(ctx context.Context, input In) (output Out, _ error) {
+		data, err := bridge.Encode(input)
+		if err != nil {
+			return output, orbit.Fail("INVALID_INPUT", err).Final()
+		}
+		if data, err = transaction(ctx, data); err != nil {
+			return output, err
+		}
+		if err := bridge.Decode(data, &output); err != nil {
+			return output, orbit.Fail("INVALID_OUTPUT", fmt.Errorf("the stored output: %w", err)).Final().Unknown()
+		}
+		return output, nil
+	}, input, options...)
 }
 
 // Compensation returns a handler that undoes a [Transaction] once. Its input needs the step's idempotency_key and

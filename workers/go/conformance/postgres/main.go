@@ -65,6 +65,9 @@ func main() {
 		}
 		return
 	}
+	if len(os.Args) == 4 && os.Args[1] == "function" {
+		log.Fatal(serveFunction(os.Args[2], os.Args[3]))
+	}
 	slots, slotsErr := strconv.Atoi(os.Getenv("ORBIT_SLOTS"))
 	config, err := pgxpool.ParseConfig(os.Getenv("DATABASE_URL"))
 	if err = errors.Join(slotsErr, err); err != nil {
