@@ -59,7 +59,8 @@ func (f *Flow) Now(options ...Option) time.Time {
 
 // Publish sets the value that the query of this name returns, and waits until it is recorded.
 func (f *Flow) Publish(name string, value any, options ...Option) {
-	newFuture[struct{}](f, name, replay.Publish, options, func(s *settings) error { return s.setInput(value) }).inner.Get()
+	describe := func(s *settings) error { return s.setInput(value) }
+	newFuture[struct{}](f, name, replay.Publish, options, describe).inner.Get()
 }
 
 // Random returns a generator that yields the same values in every replay. It adds no step, and is not for secrets.

@@ -38,11 +38,13 @@ func Scope[T any](f *Flow, name string, body func(f *Flow) (T, error), options .
 func runAttempts[T any](f *Flow, body func(*Flow) (T, error), policy RetryPolicy) (T, error) {
 	for number := 1; ; number++ {
 		value, err := Scope(f, "attempt", body).Get()
-		if err == nil || number >= cmp.Or(policy.MaxAttempts, 3) || slices.Contains(policy.NonRetryable, ErrorCode(err)) {
+		isLast := number >= cmp.Or(policy.MaxAttempts, 3)
+		if err == nil || isLast || slices.Contains(policy.NonRetryable, ErrorCode(err)) {
 			return value, err
 		}
 		growth := math.Pow(cmp.Or(policy.Multiplier, 2), float64(number-1))
-		delay := min(growth*float64(cmp.Or(policy.InitialDelay, time.Second)), float64(cmp.Or(policy.MaxDelay, time.Minute)))
+		delay := growth * float64(cmp.Or(policy.InitialDelay, time.Second))
+		delay = min(delay, float64(cmp.Or(policy.MaxDelay, time.Minute)))
 		delay *= 1 + max(0, cmp.Or(policy.Jitter, 0.1))*f.Random("jitter").Float64()
 		if _, err := f.Sleep("backoff", time.Duration(delay).Round(time.Millisecond)).Get(); err != nil {
 			return value, err

@@ -88,7 +88,8 @@ func Was(name string) Option {
 
 // Timeout limits each attempt of a [Step] or a task, or a [Wait].
 func Timeout(d time.Duration) Option {
-	return Option{"Timeout", and(handlerKinds, replay.Await), func(s *settings) { s.Spec.TimeoutMs = s.milliseconds(d) }}
+	kinds := and(handlerKinds, replay.Await)
+	return Option{"Timeout", kinds, func(s *settings) { s.Spec.TimeoutMs = s.milliseconds(d) }}
 }
 
 // QueueTimeout limits the time for which a [Step] or a task waits for a worker.
@@ -191,7 +192,7 @@ func Retry(policy RetryPolicy) Option {
 		}
 		data, err := encode(fields)
 		s.Spec.Retry, s.retry = data, policy
-		if err != nil || policy.MaxAttempts < 0 || policy.Jitter > 1 || policy.Multiplier != 0 && policy.Multiplier < 1 {
+		if err != nil || policy.MaxAttempts < 0 || policy.Jitter > 1 || cmp.Or(policy.Multiplier, 1) < 1 {
 			s.refuse("its RetryPolicy needs a positive MaxAttempts, a Multiplier from 1, and a Jitter up to 1")
 		}
 		if len(policy.NonRetryableErrors) > 0 && s.Spec.Kind != replay.Inline {

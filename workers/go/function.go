@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"orbit-sdk/orbit/internal/replay"
@@ -121,11 +120,12 @@ func RetainOpenItems() FunctionOption { return func(fn *function) { fn.retainOpe
 func IsolatedBlocks() FunctionOption { return func(fn *function) { fn.isolatedBlocks = true } }
 
 func (fn *function) find(wanted *declaration) *declaration {
-	index := slices.IndexFunc(fn.uses, func(d *declaration) bool { return d.kind == wanted.kind && d.name == wanted.name })
-	if index < 0 {
-		return nil
+	for _, used := range fn.uses {
+		if used.kind == wanted.kind && used.name == wanted.name {
+			return used
+		}
 	}
-	return fn.uses[index]
+	return nil
 }
 
 // require refuses a dependency before the node does, so that the message has the line.

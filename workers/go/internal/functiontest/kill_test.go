@@ -27,7 +27,8 @@ const victimAddress, victimFolder = "VICTIM_ADDRESS", "VICTIM_FOLDER"
 // newVictim returns a worker whose bodies append "EFFECT STEP KEY" to a ledger in the folder.
 func newVictim(address, folder string) (*orbit.Worker, orbit.Dependency) {
 	logger := slog.New(slog.DiscardHandler)
-	worker := orbit.NewWorker(address, orbit.WorkerOptions{ID: "victim", SessionFile: folder + "/session", Logger: logger})
+	options := orbit.WorkerOptions{ID: "victim", SessionFile: folder + "/session", Logger: logger}
+	worker := orbit.NewWorker(address, options)
 	book := func(ctx context.Context, effect string) (int, error) {
 		ledger, err := os.OpenFile(folder+"/ledger", os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 		if err != nil {

@@ -194,6 +194,20 @@ func TestALoopThatNeverYieldsKeepsTheOutputBeforeIt(t *testing.T) {
 	x.wantEffects("pay")
 }
 
+func TestABodyThatIgnoresItsTimeoutIsReportedWhenItHoldsAllSlots(t *testing.T) {
+	t.Parallel()
+	x, resume := newFixture(t), make(chan struct{})
+	x.slots = 1
+	defer close(resume)
+	stuck := func(context.Context, int) (int, error) { <-resume; return 0, nil }
+	r := x.launch(func(f *flow, _ int) (int, error) {
+		once := orbit.Retry(orbit.RetryPolicy{MaxAttempts: 1})
+		orbit.Step(f, "stuck", stuck, 0, orbit.Timeout(time.Second), once).Get()
+		return x.do(f, "next").Get()
+	})
+	equal(t, r.await("StepAttemptFailed", ".@").Error.Code, "WORKER_STALLED")
+}
+
 func TestAnUnusableOutputFailsOnlyItsStep(t *testing.T) {
 	x := newFixture(t)
 	x.launch(func(f *flow, _ int) (int, error) {

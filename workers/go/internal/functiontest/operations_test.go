@@ -50,7 +50,8 @@ func TestRetriesOfStepsAndScopes(t *testing.T) {
 	final := func(ctx context.Context, text string) (int, error) { x.effect(ctx, text); return 0, errFinal }
 	policy := orbit.RetryPolicy{MaxAttempts: 5, InitialDelay: time.Millisecond}
 	x.launch(func(f *flow, _ int) (int, error) {
-		if _, err := orbit.Step(f, "flaky", flaky, 4, orbit.Retry(policy), orbit.Timeout(time.Minute)).Get(); err != nil {
+		_, err := orbit.Step(f, "flaky", flaky, 4, orbit.Retry(policy), orbit.Timeout(time.Minute)).Get()
+		if err != nil {
 			return 0, err
 		}
 		withErrors := policy

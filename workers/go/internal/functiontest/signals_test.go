@@ -23,7 +23,8 @@ func TestALoopOverTwoSignalsGetsEachOnce(t *testing.T) {
 			x.limits.MaxIdle = -1
 			code := func(f *flow, _ int) (total int, _ error) {
 				for range 10 {
-					value, _ := choose(f, orbit.Wait(f, "a", note), orbit.Wait(f, "b", proceed)).(*orbit.Future[int]).Get()
+					first := choose(f, orbit.Wait(f, "a", note), orbit.Wait(f, "b", proceed))
+					value, _ := first.(*orbit.Future[int]).Get()
 					total += value
 				}
 				return total, nil
@@ -59,6 +60,34 @@ func TestAReturnWaitsForTheListener(t *testing.T) {
 	close(resume)
 	r.wantResult(5)
 	x.wantEffects("debit1 credit1")
+}
+
+func TestAReturnWaitsForAListenerWhoseWaitHasTimedOut(t *testing.T) {
+	waits := map[string]func(f *flow){
+		"Timeout": func(f *flow) { orbit.Wait(f, "answer", note, orbit.Timeout(time.Millisecond)).Get() },
+		"Select":  func(f *flow) { orbit.Select(f, orbit.Wait(f, "answer", note), f.Sleep("limit", 0)) },
+	}
+	for name, wait := range waits {
+		t.Run(name, func(t *testing.T) {
+			x, resume := newFixture(t), make(chan struct{})
+			slow := func(ctx context.Context, text string) (int, error) { <-resume; return x.effect(ctx, text) }
+			r := x.launch(func(f *flow, _ int) (int, error) {
+				orbit.Go(f, func(f *flow) (int, error) {
+					for {
+						wait(f)
+						orbit.Step(f, "remind", slow, "remind").Get()
+					}
+				})
+				return orbit.Wait(f, "close", proceed).Get()
+			})
+			r.await("StepDispatched", "remind")
+			r.send("proceed", 5)
+			r.await("StepSucceeded", "close")
+			close(resume)
+			r.wantResult(5)
+			x.wantEffects("remind")
+		})
+	}
 }
 
 func TestASignalThatOnlySetAFlagReachesTheNextRun(t *testing.T) {

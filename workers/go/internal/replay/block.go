@@ -69,7 +69,8 @@ func (r *Replay) onOutcome(co *coroutine, outcome Outcome) {
 		r.fail(outcome.Fault)
 	case r.Fault() != nil:
 	case outcome.Continues && co != r.root.block.main:
-		r.invalid("the code at %s continues as new inside a block or orbit.Go; only the function itself can", r.continuation)
+		r.invalid("the code at %s continues as new inside a block or orbit.Go; only the function itself can",
+			r.continuation)
 	case co.future != nil:
 		r.refuseUnstarted(co, &outcome)
 		co.future.finish(Result{Outcome: &outcome})

@@ -1,5 +1,7 @@
 package replay
 
+import "slices"
+
 // begin starts the members of a combinator. It returns nil if the Flow is used out of turn.
 func (r *Replay) begin(futures []*Future) (*coroutine, string) {
 	co, source := r.enter(forStep)
@@ -44,6 +46,9 @@ func (r *Replay) Select(futures []*Future) int {
 		return first >= 0
 	})
 	co.giveUp(futures, first)
+	if slices.ContainsFunc(futures, func(f *Future) bool { return f.Kind() == Await }) {
+		co.handling = &handling{listener: co} // The winner may be the time limit of a listener's wait.
+	}
 	return first
 }
 
@@ -78,7 +83,8 @@ func (co *coroutine) giveUp(futures []*Future, winner int) {
 }
 
 func (f *Future) setLoser(isLoser bool) {
-	if block := f.creator.block.block; block != nil && isLoser {
+	mayTakeSignal := f.co != nil || f.Kind() == Await || f.Kind().isBlock()
+	if block := f.creator.block.block; block != nil && isLoser && mayTakeSignal {
 		block.losers.add(f)
 	} else if block != nil {
 		block.losers.delete(f)

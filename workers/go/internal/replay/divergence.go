@@ -63,7 +63,8 @@ func (e *effect) describe() string {
 
 func omittedEffect(e *effect) string {
 	return fmt.Sprintf("the code no longer requests %s. %s Declare a renamed step with orbit.Was, and a removed one "+
-		"with orbit.Retired. The block must reach it even if its new steps return their zero value.", e.origin(), ifMoved)
+		"with orbit.Retired. The block must reach it even if its new steps return their zero value.",
+		e.origin(), ifMoved)
 }
 
 func passedStep(step *Step) string {

@@ -74,9 +74,10 @@ func (r *Replay) noteSignal(step *Step, result *Record) {
 	}
 }
 
-// onRead begins a handling if the result has brought a signal to the coroutine.
+// onRead begins a handling if the result has brought a signal to the coroutine. The timeout of a wait counts as one,
+// or a listener that reacts to it would be a loose end if the return happened to come at that moment.
 func (r *Replay) onRead(co *coroutine, f *Future) {
-	if !r.definition.HasSignals || f.hasFailed() {
+	if !r.definition.HasSignals || f.hasFailed() && f.Kind() != Await {
 		return
 	}
 	if f.co != nil {

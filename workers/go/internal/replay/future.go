@@ -102,7 +102,8 @@ func (f *Future) start(co *coroutine, source string) {
 	case f.isStarted:
 	case f.creator.block != co.block:
 		// A replay that skips this block would not know that the step has started.
-		co.misuse("the code at %s starts %s in the block %s; create it there, or start it outside", source, f, co.block.key)
+		co.misuse("the code at %s starts %s in the block %s; create it there, or start it outside",
+			source, f, co.block.key)
 	default:
 		if newest := co.newestStarted; f.creator == co && (newest == nil || newest.created < f.created) {
 			co.newestStarted = f

@@ -77,8 +77,9 @@ func label(function string, id uint64) {
 func lineOf(id uint64) string {
 	var profile strings.Builder
 	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // A builder cannot fail.
+	label := fmt.Sprintf(`"orbit_coroutine":"%d"`, id)
 	for stack := range strings.SplitSeq(profile.String(), "\n\n") {
-		if !strings.Contains(stack, fmt.Sprintf(`"orbit_coroutine":"%d"`, id)) || !strings.Contains(stack, coroutineRoot) {
+		if !strings.Contains(stack, label) || !strings.Contains(stack, coroutineRoot) {
 			continue
 		}
 		for line := range strings.Lines(stack) {

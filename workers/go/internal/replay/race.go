@@ -8,6 +8,7 @@ import (
 // claimBranches makes the branches of a new race start and end with it.
 func (f *Future) claimBranches(co *coroutine) {
 	for i, branch := range f.op.Branches {
+		isNamesake := func(other *Future) bool { return other.op.Name == branch.op.Name }
 		switch {
 		case branch == nil || branch.creator == nil:
 			co.misuse("%s: a branch is nil", f)
@@ -15,7 +16,7 @@ func (f *Future) claimBranches(co *coroutine) {
 			co.misuse("%s: its branch %s has started already; pass new futures, or use orbit.Select", f, branch)
 		case branch.op.Late != NotLate:
 			co.misuse("%s: its branch %s cannot be late; a new branch needs no declaration", f, branch)
-		case slices.ContainsFunc(f.op.Branches[:i], func(other *Future) bool { return other.op.Name == branch.op.Name }):
+		case slices.ContainsFunc(f.op.Branches[:i], isNamesake):
 			co.misuse("%s: two branches have the name %s", f, branch.op.Name)
 		}
 		branch.race = f
@@ -166,7 +167,8 @@ func returnedSignals(records []*Record) map[string]bool {
 				break
 			}
 			if spec := &record.Spec; spec.Kind == Await {
-				returned[record.Step] = returned[record.Step] || spec.ReturnsSignal && record.Error == nil && !later[spec.signal()]
+				isUnused := spec.ReturnsSignal && record.Error == nil && !later[spec.signal()]
+				returned[record.Step] = returned[record.Step] || isUnused
 				later[spec.signal()] = true
 			}
 		}

@@ -42,7 +42,8 @@ func (r *Replay) replaceLosers(co *coroutine, wait *Spec) {
 			if f.co != nil {
 				isRival = !f.co.hasActed && slices.Contains(f.co.signals, wait.signal()) && !co.descendsFrom(f.co)
 			} else {
-				isRival = !f.step.hasActed && slices.Contains(f.step.signals, wait.signal()) && !co.block.isInside(f.step)
+				isRival = !f.step.hasActed && slices.Contains(f.step.signals, wait.signal()) &&
+					!co.block.isInside(f.step)
 			}
 			if isRival {
 				f.cancel()

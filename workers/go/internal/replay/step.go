@@ -56,7 +56,7 @@ type block struct {
 	counts     map[string]int
 	// unread has the started futures whose results no code has read.
 	unread set[*Future]
-	// losers have lost a Select, or were left behind by a failed All.
+	// losers may take a signal, although they have lost a Select or were left behind by a failed All.
 	losers set[*Future]
 	// outcome is set while the block waits for its listeners.
 	outcome *Outcome

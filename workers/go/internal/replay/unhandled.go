@@ -107,7 +107,8 @@ func (r *Replay) unfinished(step, ending *Step) string {
 	case kind.isSleep() && len(step.future.waiters) == 0: // No code follows it.
 		return ""
 	}
-	return fmt.Sprintf("%s is unfinished when %s returns; wait for it with Get, or stop it with Cancel", step, ending.key)
+	return fmt.Sprintf("%s is unfinished when %s returns; wait for it with Get, or stop it with Cancel",
+		step, ending.key)
 }
 
 // reviewUnhandled lists each failure that no code has read as a problem, while the rest of the function goes on.
