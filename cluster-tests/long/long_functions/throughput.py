@@ -57,14 +57,18 @@ def measure(options: Namespace, start: Callable[[Run], System]) -> Figures:
 
 
 def compare(options: Namespace) -> Figures:
+    sdk = json.loads((options.restate_modules / "@restatedev/restate-sdk/package.json").read_text())
+    systems = compare_systems(options, {"orbit": orbit, "restate": partial(restate, options)})
+    return {"peer": f"{version(options.restate)}, SDK {sdk['version']}", **systems}
+
+
+def compare_systems(options: Namespace, systems: dict[str, Callable[[Run], System]]) -> Figures:
     """The medians of the rounds. CPU times are per execution."""
-    systems: dict[str, Callable[[Run], System]] = {"orbit": orbit, "restate": partial(restate, options)}
     rounds = [{name: measure(options, start) for name, start in systems.items()} for _ in range(options.rounds)]
     for one in rounds:
         for row in one.values():
             row["ratio_to_restate"] = row["executions_per_s"] / one["restate"]["executions_per_s"]
-    sdk = json.loads((options.restate_modules / "@restatedev/restate-sdk/package.json").read_text())
-    figures: Figures = {"peer": f"{version(options.restate)}, SDK {sdk['version']}"}
-    for name, row in rounds[0].items():
-        figures[name] = {figure: round(median(one[name][figure] for one in rounds), 2) for figure in row}
-    return figures
+    return {
+        name: {figure: round(median(one[name][figure] for one in rounds), 2) for figure in row}
+        for name, row in rounds[0].items()
+    }
