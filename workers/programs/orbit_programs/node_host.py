@@ -61,7 +61,8 @@ class _Execution:
 
     async def follow(self) -> None:
         await self._send_burst()
-        async for update in self._client.execution(self.name).stream():
+        # The burst may have let the first run continue as new already.
+        async for update in self._client.execution(self.name).stream(run=1):
             if update.kind != "event":
                 continue
             self.events.append(event := update.event)
