@@ -151,4 +151,24 @@ func TestALoserNeverKeepsASignalThatWentBack(t *testing.T) {
 		close(resume)
 		r.wantResult(7)
 	})
+	t.Run("before the worker reads the result", func(t *testing.T) {
+		nudge, nudged, resume := orbit.SignalRef[int]("nudge"), make(chan bool, 10), make(chan struct{})
+		r := newFixture(t).launch(func(f *flow, input int) (int, error) {
+			orbit.Go(f, func(f *flow) (int, error) {
+				orbit.Wait(f, "nudge", nudge).Get()
+				nudged <- true
+				<-resume // The worker asks for no result while the code runs.
+				return 0, nil
+			})
+			return collect(func() {})(f, input)
+		}, orbit.Uses(nudge))
+		r.await("StepAdded", "item")
+		r.send("nudge", 1)
+		<-nudged
+		r.send("note", 7)
+		r.send("proceed", 1)
+		r.await("SignalReturned", "item")
+		close(resume)
+		r.wantResult(7)
+	})
 }

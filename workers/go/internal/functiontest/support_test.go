@@ -150,7 +150,7 @@ type event struct {
 // await returns the first event of this type whose step contains the text. It fails if the function stops first.
 func (r run) await(kind, step string) event {
 	r.t.Helper()
-	for update, err := range r.Stream(r.t.Context(), orbit.StreamOptions{}) {
+	for update, err := range r.Stream(r.t.Context(), orbit.StreamOptions{Run: 1}) {
 		check(r.t, err)
 		var e event
 		if len(update.Event.JSON) > 0 {

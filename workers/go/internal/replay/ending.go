@@ -67,7 +67,8 @@ func (r *Replay) hasWaits(step *Step) bool {
 }
 
 func (r *Replay) noteSignal(step *Step, result *Record) {
-	if step.spec.Kind == Await && result.IsRevocable {
+	// The result is no longer revocable if the signal has gone back already.
+	if step.spec.Kind == Await && step.spec.Key == nil && step.returnsSignal && result.Error == nil {
 		notePendingSignal(step)
 	} else if step.spec.Kind != Await && step.handling != nil {
 		step.handling.onDelivery(step)

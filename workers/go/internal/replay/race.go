@@ -167,7 +167,7 @@ func returnedSignals(records []*Record) map[string]bool {
 				break
 			}
 			if spec := &record.Spec; spec.Kind == Await {
-				isUnused := spec.ReturnsSignal && record.Error == nil && !later[spec.signal()]
+				isUnused := spec.ReturnsSignal && spec.Key == nil && record.Error == nil && !later[spec.signal()]
 				returned[record.Step] = returned[record.Step] || isUnused
 				later[spec.signal()] = true
 			}

@@ -54,6 +54,7 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 	step := newStep(key, op.Spec, parent)
 	step.name, step.was, step.body, step.owner, step.handling = op.Name, op.Was, op.Body, co, co.handling
 	record := r.journal.take(key)
+	step.returnsSignal = record == nil || record.Spec.ReturnsSignal
 	if record != nil {
 		step.isSkipped, step.isConfirmed = record.Spec.Digest == skipped && op.Late != NotLate, true
 		r.compare(step, &record.Spec, isFormer)

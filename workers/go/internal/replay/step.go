@@ -29,6 +29,8 @@ type Step struct {
 	// isWithheld means that its result was due while its block was ending.
 	isDelivered, isWithheld bool
 	isRunning, isLongSleep  bool
+	// returnsSignal is false for a recorded wait whose signal the node never takes back.
+	returnsSignal bool
 	// hasActed and signals describe the steps inside a block.
 	hasActed bool
 	signals  []string
