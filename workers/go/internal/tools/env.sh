@@ -11,6 +11,9 @@ has_go() { [[ "$(go version 2>/dev/null)" =~ go1\.([0-9]+) ]] && [ "${BASH_REMAT
 has_go || conda_install "$go_prefix" "go-nocgo=1.$go_minor" ||
   die "install Go 1.$go_minor or later, or micromamba to have it installed"
 
+# go_race: prints the flag of the race detector if this Go has it. It needs cgo, which conda-forge's build here lacks.
+go_race() { [ "$(go env CGO_ENABLED)" = 1 ] && echo -race || echo -race=false; }
+
 # go_tool NAME: builds a pinned tool and prints its path.
 go_tool() { go -C "$ORBIT_ROOT/workers/go/internal/tools" tool -n "$1"; }
 
