@@ -12,10 +12,9 @@ from pathlib import Path
 from long_measure import record, sandbox, set_up, version
 from long_operations import single_node
 from long_peers.servers import restate_servers, start_server, until_accepted
-from orbit_nodes.measured import Failed, Figures, Run
+from orbit_nodes.measured import CONNECTIONS, Failed, Figures, Run
 from orbit_nodes.process import free_ports
 
-from .costs import CONNECTIONS
 from .throughput import System, compare_systems
 from .worker import Worker
 
