@@ -3,6 +3,7 @@ package functiontest
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -86,6 +87,45 @@ func TestAReturnWaitsForAListenerWhoseWaitHasTimedOut(t *testing.T) {
 			close(resume)
 			r.wantResult(5)
 			x.wantEffects("remind")
+		})
+	}
+}
+
+func TestASignalDuringAFailureReachesTheListenerAfterARedrive(t *testing.T) {
+	for _, kind := range []string{"Go", "Scope"} {
+		t.Run(kind, func(t *testing.T) {
+			var isFixed atomic.Bool
+			failing, resume := make(chan bool, 10), make(chan struct{})
+			pay := func(context.Context, int) (int, error) {
+				if isFixed.Load() {
+					return 0, nil
+				}
+				return 0, orbit.Fail("DECLINED", nil).Final()
+			}
+			listen := func(f *flow) (int, error) { return orbit.Wait(f, "listen", note).Get() }
+			r := newFixture(t).launch(func(f *flow, _ int) (int, error) {
+				var listener *orbit.Future[int]
+				if kind == "Go" {
+					listener = orbit.Go(f, listen)
+				} else {
+					listener = orbit.Scope(f, "block", listen).Start()
+				}
+				f.Now()
+				if _, err := orbit.Step(f, "pay", pay, 0).Get(); err != nil {
+					failing <- true
+					<-resume
+					return 0, err
+				}
+				return listener.Get()
+			})
+			<-failing
+			r.send("note", 7)
+			close(resume)
+			r.await("SignalReturned", "listen")
+			r.await("WorkflowFailed", "")
+			isFixed.Store(true)
+			r.redrive()
+			r.wantRedriven(7)
 		})
 	}
 }

@@ -100,7 +100,11 @@ func (r *Replay) endWithFailure(step *Step, outcome *Outcome) {
 }
 
 func (r *Replay) end(step *Step, entry Entry) {
-	r.returnUnread(step)
+	if entry.Action == "fail" {
+		r.cancelWaits(step)
+	} else {
+		r.returnUnread(step)
+	}
 	entry.Step = step.key
 	r.push(step, entry)
 	if len(step.block.counts) == 0 && step.isNew {

@@ -72,6 +72,28 @@ func (r *Replay) returnUnread(step *Step) {
 	}
 }
 
+// cancelWaits precedes the entry that fails a block. The node returns no signal for that entry, although a wait can
+// take one until it is applied. A redrive reopens a cancelled wait, but no cancelled block.
+func (r *Replay) cancelWaits(step *Step) {
+	if step.block == nil || !r.definition.HasSignals {
+		return
+	}
+	for _, f := range step.block.unread.sorted() {
+		if f.co != nil {
+			r.revokeHelper(f)
+		} else if f.Kind() == Await && f.step.isDelivered {
+			r.revoke(f.step)
+		}
+	}
+	for _, inner := range step.block.open.sorted() {
+		// The result of a direct step would close a race.
+		if inner.spec.Kind == Await && step.spec.Kind != Race {
+			r.stop(inner)
+		}
+		r.cancelWaits(inner)
+	}
+}
+
 // revokeHelper gives back the signal of a finished coroutine that has lost a Select, and has only waited for it.
 func (r *Replay) revokeHelper(f *Future) bool {
 	co := f.co
