@@ -1,0 +1,214 @@
+package functiontest
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"orbit-sdk/orbit"
+)
+
+func TestALoopOverTwoSignalsGetsEachOnce(t *testing.T) {
+	choices := map[string]func(f *flow, a, b *orbit.Future[int]) orbit.AnyFuture{
+		"Select": func(f *flow, a, b *orbit.Future[int]) orbit.AnyFuture { return orbit.Select(f, a, b) },
+		"Race": func(f *flow, a, b *orbit.Future[int]) orbit.AnyFuture {
+			winner, _ := orbit.Race(f, "next", a, b).Get()
+			return winner
+		},
+	}
+	for name, choose := range choices {
+		t.Run(name, func(t *testing.T) {
+			x := newFixture(t)
+			x.limits.MaxIdle = -1
+			code := func(f *flow, _ int) (total int, _ error) {
+				for range 10 {
+					first := choose(f, orbit.Wait(f, "a", note), orbit.Wait(f, "b", proceed))
+					value, _ := first.(*orbit.Future[int]).Get()
+					total += value
+				}
+				return total, nil
+			}
+			x.release(code)
+			x.stop()
+			r := x.start(1)
+			r.send("note", 1, 2, 4, 8, 16)
+			r.send("proceed", 32, 64, 128, 256, 512)
+			x.release(code)
+			r.wantResult(1023)
+		})
+	}
+}
+
+func TestAReturnWaitsForTheListener(t *testing.T) {
+	x, resume := newFixture(t), make(chan struct{})
+	slow := func(ctx context.Context, text string) (int, error) { <-resume; return x.effect(ctx, text) }
+	r := x.launch(func(f *flow, _ int) (int, error) {
+		orbit.Go(f, func(f *flow) (int, error) {
+			for {
+				n, _ := orbit.Wait(f, "transfer", note).Get()
+				orbit.Step(f, "debit", slow, fmt.Sprint("debit", n)).Get()
+				orbit.Step(f, "credit", x.effect, fmt.Sprint("credit", n)).Get()
+			}
+		})
+		return orbit.Wait(f, "close", proceed).Get()
+	})
+	r.send("note", 1, 2)
+	r.await("StepDispatched", "debit")
+	r.send("proceed", 5)
+	r.await("StepSucceeded", "close")
+	close(resume)
+	r.wantResult(5)
+	x.wantEffects("debit1 credit1")
+}
+
+func TestAReturnWaitsForAListenerWhoseWaitHasTimedOut(t *testing.T) {
+	waits := map[string]func(f *flow){
+		"Timeout": func(f *flow) { orbit.Wait(f, "answer", note, orbit.Timeout(time.Millisecond)).Get() },
+		"Select":  func(f *flow) { orbit.Select(f, orbit.Wait(f, "answer", note), f.Sleep("limit", 0)) },
+	}
+	for name, wait := range waits {
+		t.Run(name, func(t *testing.T) {
+			x, resume := newFixture(t), make(chan struct{})
+			slow := func(ctx context.Context, text string) (int, error) { <-resume; return x.effect(ctx, text) }
+			r := x.launch(func(f *flow, _ int) (int, error) {
+				orbit.Go(f, func(f *flow) (int, error) {
+					for {
+						wait(f)
+						orbit.Step(f, "remind", slow, "remind").Get()
+					}
+				})
+				return orbit.Wait(f, "close", proceed).Get()
+			})
+			r.await("StepDispatched", "remind")
+			r.send("proceed", 5)
+			r.await("StepSucceeded", "close")
+			close(resume)
+			r.wantResult(5)
+			x.wantEffects("remind")
+		})
+	}
+}
+
+func TestASignalDuringAFailureReachesTheListenerAfterARedrive(t *testing.T) {
+	for _, kind := range []string{"Go", "Scope"} {
+		t.Run(kind, func(t *testing.T) {
+			var isFixed atomic.Bool
+			failing, resume := make(chan bool, 10), make(chan struct{})
+			pay := func(context.Context, int) (int, error) {
+				if isFixed.Load() {
+					return 0, nil
+				}
+				return 0, orbit.Fail("DECLINED", nil).Final()
+			}
+			listen := func(f *flow) (int, error) { return orbit.Wait(f, "listen", note).Get() }
+			r := newFixture(t).launch(func(f *flow, _ int) (int, error) {
+				var listener *orbit.Future[int]
+				if kind == "Go" {
+					listener = orbit.Go(f, listen)
+				} else {
+					listener = orbit.Scope(f, "block", listen).Start()
+				}
+				f.Now()
+				if _, err := orbit.Step(f, "pay", pay, 0).Get(); err != nil {
+					failing <- true
+					<-resume
+					return 0, err
+				}
+				return listener.Get()
+			})
+			<-failing
+			r.send("note", 7)
+			close(resume)
+			r.await("SignalReturned", "listen")
+			r.await("WorkflowFailed", "")
+			isFixed.Store(true)
+			r.redrive()
+			r.wantRedriven(7)
+		})
+	}
+}
+
+func TestASignalThatOnlySetAFlagReachesTheNextRun(t *testing.T) {
+	r := newFixture(t).launch(func(f *flow, _ int) (int, error) {
+		if f.Run() > 1 {
+			return orbit.Wait(f, "carried", note, orbit.Timeout(time.Millisecond)).Get()
+		}
+		isStopped := false
+		orbit.Go(f, func(f *flow) (int, error) {
+			orbit.Wait(f, "stop", note).Get()
+			isStopped = true
+			return 0, nil
+		})
+		if f.Sleep("check", 0).Get(); isStopped {
+			return 0, nil
+		}
+		orbit.Wait(f, "period", proceed).Get()
+		return 0, f.ContinueAsNew(2)
+	})
+	r.await("StepAdded", "period")
+	r.send("note", 7)
+	r.send("proceed", 1)
+	r.wantResult(7)
+}
+
+// collect stores signals in a variable until the signal proceed, and then adds the next one.
+func collect(onSignal func()) code {
+	return func(f *flow, _ int) (total int, _ error) {
+		all := orbit.Scope(f, "all", func(f *flow) (int, error) {
+			for {
+				n, _ := orbit.Wait(f, "item", note).Get()
+				total += n
+				onSignal()
+			}
+		})
+		orbit.Race(f, "window", all, orbit.Wait(f, "close", proceed)).Get()
+		next, _ := orbit.Wait(f, "next", note).Get()
+		return total + next, nil
+	}
+}
+
+func TestALoserNeverKeepsASignalThatWentBack(t *testing.T) {
+	t.Run("while no worker runs", func(t *testing.T) {
+		x := newFixture(t)
+		r := x.launch(collect(func() {}))
+		r.await("StepAdded", "item")
+		x.stop()
+		r.send("note", 7)
+		r.send("proceed", 1)
+		r.await("SignalReturned", "item")
+		x.release(collect(func() {}))
+		r.wantResult(7)
+	})
+	t.Run("while the code runs", func(t *testing.T) {
+		received, resume := make(chan bool, 10), make(chan struct{})
+		r := newFixture(t).launch(collect(func() { received <- true; <-resume }))
+		r.send("note", 7)
+		<-received
+		r.send("proceed", 1)
+		r.await("SignalReturned", "item")
+		close(resume)
+		r.wantResult(7)
+	})
+	t.Run("before the worker reads the result", func(t *testing.T) {
+		nudge, nudged, resume := orbit.SignalRef[int]("nudge"), make(chan bool, 10), make(chan struct{})
+		r := newFixture(t).launch(func(f *flow, input int) (int, error) {
+			orbit.Go(f, func(f *flow) (int, error) {
+				orbit.Wait(f, "nudge", nudge).Get()
+				nudged <- true
+				<-resume // The worker asks for no result while the code runs.
+				return 0, nil
+			})
+			return collect(func() {})(f, input)
+		}, orbit.Uses(nudge))
+		r.await("StepAdded", "item")
+		r.send("nudge", 1)
+		<-nudged
+		r.send("note", 7)
+		r.send("proceed", 1)
+		r.await("SignalReturned", "item")
+		close(resume)
+		r.wantResult(7)
+	})
+}
