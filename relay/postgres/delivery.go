@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"time"
@@ -15,8 +14,6 @@ import (
 
 const (
 	requestTimeout   = 15 * time.Second
-	firstRetryDelay  = 200 * time.Millisecond
-	maxRetryDelay    = 30 * time.Second
 	maxMessageLength = 2000
 	// unavailable is the code of an error that does not come from Orbit.
 	unavailable = "UNAVAILABLE"
@@ -95,10 +92,4 @@ func (r *relay) call(ctx context.Context, request request) (err error) {
 func storable(message string) string {
 	message = message[:min(len(message), maxMessageLength)]
 	return strings.ReplaceAll(strings.ToValidUTF8(message, "\uFFFD"), "\x00", "\uFFFD")
-}
-
-// retryDelay doubles with each earlier attempt. Its second half is random, to spread the retries after an outage.
-func retryDelay(attempts int) time.Duration {
-	delay := min(firstRetryDelay<<min(attempts, 10), maxRetryDelay)
-	return delay/2 + rand.N(delay/2)
 }

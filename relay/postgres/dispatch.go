@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"orbit-relay/internal/retry"
 )
 
 const (
@@ -111,7 +113,7 @@ func (d *dispatcher) send(ctx context.Context, b batch) batch {
 		d.status.count(request, result)
 		b.results = append(b.results, result)
 		if result.isOutage() {
-			pause(ctx, outagePause)
+			retry.Pause(ctx, outagePause)
 		}
 		if result.state == pending {
 			break

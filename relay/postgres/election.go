@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"orbit-relay/internal/retry"
 	"orbit-sdk/orbit"
 )
 
@@ -42,7 +43,7 @@ func (r *relay) run(ctx context.Context, config *pgx.ConnConfig) error {
 			return err
 		}
 		r.status.setDisconnected(err)
-		pause(ctx, checkInterval)
+		retry.Pause(ctx, checkInterval)
 	}
 }
 
@@ -62,7 +63,7 @@ func (r *relay) session(ctx context.Context, config *pgx.ConnConfig) error {
 			break
 		}
 		r.status.setRole(standby)
-		pause(ctx, checkInterval)
+		retry.Pause(ctx, checkInterval)
 	}
 	return r.lead(ctx, conn)
 }
@@ -152,12 +153,5 @@ func listen(ctx context.Context, conn *pgx.Conn, wake chan<- struct{}) error {
 		if err != nil {
 			return err
 		}
-	}
-}
-
-func pause(ctx context.Context, duration time.Duration) {
-	select {
-	case <-time.After(duration):
-	case <-ctx.Done():
 	}
 }

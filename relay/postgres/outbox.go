@@ -6,6 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
+
+	"orbit-relay/internal/retry"
 )
 
 const (
@@ -117,7 +119,7 @@ func (o outbox) mark(ctx context.Context, batches []batch) error {
 			messages = append(messages, result.message)
 			if result.state == pending {
 				postponed = append(postponed, b.key)
-				delays = append(delays, retryDelay(b.requests[index].Attempts))
+				delays = append(delays, retry.Delay(b.requests[index].Attempts))
 				absent = append(absent, result.code == notFound)
 			}
 		}

@@ -7,13 +7,10 @@ import (
 	"log/slog"
 	"maps"
 	"sync"
-	"time"
 
 	"orbit-relay/internal/health"
+	"orbit-relay/internal/throttle"
 )
-
-// logInterval is the minimum time between two log lines with the same error code.
-const logInterval = 10 * time.Second
 
 type role string
 
@@ -28,15 +25,15 @@ var errDisconnected = errors.New("the database is not usable; see the relay's lo
 // status is the relay's role and counters. It logs their changes.
 type status struct {
 	outbox outbox
+	log    throttle.Log
 
 	mutex    sync.Mutex
 	role     role
 	requests map[string]float64
-	loggedAt map[string]time.Time
 }
 
 func newStatus(o outbox) *status {
-	s := &status{outbox: o, role: disconnected, requests: map[string]float64{}, loggedAt: map[string]time.Time{}}
+	s := &status{outbox: o, role: disconnected, requests: map[string]float64{}}
 	for _, kind := range []string{"start", "signal", "signal_key"} {
 		for _, state := range []string{sent, failed, pending} {
 			s.requests[labels(kind, state)] = 0
@@ -57,7 +54,7 @@ func (s *status) setRole(next role) {
 	defer s.mutex.Unlock()
 	if s.role != next {
 		s.role = next
-		delete(s.loggedAt, string(disconnected))
+		s.log.Reset(string(disconnected))
 		slog.Info("connected to the database", "role", next)
 	}
 }
@@ -66,7 +63,7 @@ func (s *status) setDisconnected(err error) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	s.role = disconnected
-	if s.mayLog(string(disconnected)) {
+	if s.log.Allow(string(disconnected)) {
 		slog.Error("cannot use the database; retrying", "error", err)
 	}
 }
@@ -75,7 +72,7 @@ func (s *status) count(request request, r result) {
 	s.mutex.Lock()
 	defer s.mutex.Unlock()
 	s.requests[labels(request.Kind, r.state)]++
-	if r.state == sent || !s.mayLog(r.state+r.code) {
+	if r.state == sent || !s.log.Allow(r.state+r.code) {
 		return
 	}
 	// Orbit's message can quote the payload, so it stays in the table.
@@ -88,15 +85,6 @@ func (s *status) count(request request, r result) {
 	} else {
 		slog.Warn("a request will be retried; see orbit.outbox", details...)
 	}
-}
-
-// mayLog needs the mutex.
-func (s *status) mayLog(subject string) bool {
-	if time.Since(s.loggedAt[subject]) < logInterval {
-		return false
-	}
-	s.loggedAt[subject] = time.Now()
-	return true
 }
 
 // Ready ignores Orbit: an outage shows in the backlog, and replacing the relay would not end it.
@@ -117,8 +105,8 @@ func (s *status) Metrics(ctx context.Context) []health.Metric {
 	requests := maps.Clone(s.requests)
 	metrics := []health.Metric{
 		{Name: "orbit_relay_requests_total", Type: "counter", Help: "Requests to Orbit.", Samples: requests},
-		health.Gauge("orbit_relay_leader", "1 if this relay delivers.", number(s.role == leader)),
-		health.Gauge("orbit_relay_database_up", "1 if the outbox can be read.", number(err == nil)),
+		health.Gauge("orbit_relay_leader", "1 if this relay delivers.", health.Number(s.role == leader)),
+		health.Gauge("orbit_relay_database_up", "1 if the outbox can be read.", health.Number(err == nil)),
 	}
 	if err != nil {
 		return metrics
@@ -128,11 +116,4 @@ func (s *status) Metrics(ctx context.Context) []health.Metric {
 		health.Gauge("orbit_relay_failed_requests", "Rows that Orbit has refused.", b.failed),
 		health.Gauge("orbit_relay_oldest_pending_age_seconds", "Age of the oldest waiting row.", b.oldestAgeSeconds),
 	)
-}
-
-func number(condition bool) float64 {
-	if condition {
-		return 1
-	}
-	return 0
 }

@@ -19,15 +19,13 @@ type Cluster struct {
 
 // AddFlags declares the flags that set its fields.
 func (c *Cluster) AddFlags(flags *Flags) {
-	text := func(target *string, name, variable, value, usage string) {
-		flags.StringVar(target, name, value, usage)
-		flags.FromEnvironment(name, variable)
-	}
-	text(&c.addresses, "addresses", "ORBIT_ADDRESSES", "127.0.0.1:7401", "gRPC `ADDRESSES` of nodes, with commas")
-	text(&c.tokenFile, "token-file", "ORBIT_TOKEN_FILE", "", "`FILE` with a token; without it, ORBIT_TOKEN is used")
-	text(&c.ca, "ca", "ORBIT_CA", "", "`FILE` with the nodes' CA certificates; implies --tls")
-	text(&c.cert, "client-cert", "ORBIT_CLIENT_CERT", "", "`FILE` with a client certificate; implies --tls")
-	text(&c.key, "client-key", "ORBIT_CLIENT_KEY", "", "`FILE` with the key of that certificate")
+	flags.Text(&c.addresses, "addresses", "ORBIT_ADDRESSES", "127.0.0.1:7401",
+		"gRPC `ADDRESSES` of nodes, with commas")
+	flags.Text(&c.tokenFile, "token-file", "ORBIT_TOKEN_FILE", "",
+		"`FILE` with a token; without it, ORBIT_TOKEN is used")
+	flags.Text(&c.ca, "ca", "ORBIT_CA", "", "`FILE` with the nodes' CA certificates; implies --tls")
+	flags.Text(&c.cert, "client-cert", "ORBIT_CLIENT_CERT", "", "`FILE` with a client certificate; implies --tls")
+	flags.Text(&c.key, "client-key", "ORBIT_CLIENT_KEY", "", "`FILE` with the key of that certificate")
 	flags.BoolVar(&c.tls, "tls", false, "Connect to Orbit with TLS")
 	flags.FromEnvironment("tls", "ORBIT_RELAY_TLS")
 }

@@ -34,6 +34,12 @@ func NewFlags(synopsis string) *Flags {
 // FromEnvironment lets a variable set a flag that the command line omits.
 func (f *Flags) FromEnvironment(name, variable string) { f.variables[name] = variable }
 
+// Text declares a string flag that falls back to a variable.
+func (f *Flags) Text(target *string, name, variable, value, usage string) {
+	f.StringVar(target, name, value, usage)
+	f.FromEnvironment(name, variable)
+}
+
 // Parse reads the variables and then the arguments. After --help, it returns [flag.ErrHelp].
 func (f *Flags) Parse(arguments []string) error {
 	for name, variable := range f.variables {

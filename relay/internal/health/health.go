@@ -38,6 +38,14 @@ func Gauge(name, help string, value float64) Metric {
 	return Metric{name, "gauge", help, map[string]float64{"": value}}
 }
 
+// Number is 1 for true and 0 for false.
+func Number(condition bool) float64 {
+	if condition {
+		return 1
+	}
+	return 0
+}
+
 // AddFlag declares the flag with the address for [Serve].
 func AddFlag(flags *cli.Flags, address *string) {
 	flags.StringVar(address, "health-listen", "127.0.0.1:7405", "`ADDRESS` of /livez, /readyz and /metrics")
