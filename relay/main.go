@@ -1,8 +1,12 @@
 // Command orbit-relay carries messages between Orbit and other systems. Each system has a subcommand and a package.
 //
-//	postgres         starts and signals from the table orbit.outbox
-//	internal/cli     flags, and the connection to Orbit
-//	internal/health  the health port and metrics
+//	postgres           starts and signals from the table orbit.outbox
+//	fromkafka          the records of a Kafka topic, posted to a webhook
+//	internal/cli       flags, and the connection to Orbit
+//	internal/kafka     the connection to Kafka
+//	internal/health    the health port and metrics
+//	internal/retry     back-off
+//	internal/throttle  the limit on repeated log lines
 package main
 
 import (
@@ -15,6 +19,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"orbit-relay/fromkafka"
 	"orbit-relay/internal/cli"
 	"orbit-relay/postgres"
 	"orbit-sdk/orbit"
@@ -28,6 +33,7 @@ type command struct {
 
 var commands = []command{
 	{"postgres", "Deliver the starts and signals that transactions have queued in PostgreSQL", postgres.Main},
+	{"from-kafka", "Post the records of a Kafka topic to a webhook", fromkafka.Main},
 }
 
 func main() {
