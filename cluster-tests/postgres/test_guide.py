@@ -1,8 +1,8 @@
 """docs/postgres.md shows what its commands really print."""
 
 from orbit_nodes.process import HOST
+from orbit_nodes.relay import RELAY
 from orbit_nodes.sandbox import ROOT
-from orbit_postgres.programs import RELAY
 from orbit_postgres.servers import BIN, installation
 from terminal import Terminal
 from test_transcripts import check_page

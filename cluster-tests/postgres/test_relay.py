@@ -4,8 +4,9 @@ import json
 import signal
 
 import pytest
+from orbit_nodes.relay import RELAY
 from orbit_nodes.sandbox import ADMIN, WORKER, open_sandbox, until
-from orbit_postgres.programs import RELAY, Relay, await_delivery, await_status, deploy, relay_command, run
+from orbit_postgres.programs import Relay, await_delivery, await_status, deploy, relay_command, run
 from orbit_postgres.servers import SCHEMA
 
 INBOX = {

@@ -4,11 +4,11 @@ import statistics
 import subprocess
 import time
 from argparse import Namespace
-from collections.abc import Callable
 from functools import partial
 from typing import Any
 
 from orbit_nodes.process import kill
+from orbit_nodes.rates import compare
 from orbit_nodes.sandbox import ENVIRONMENT, Node, Sandbox
 from orbit_postgres.programs import COMMANDS, LANGUAGES, TASKS, Relay, await_delivery, deploy, start_worker
 from orbit_postgres.servers import Database, Postgres
@@ -24,21 +24,6 @@ LATENCY_SAMPLES = 200
 IDLE = {"name": "idle", "signals": {"end": {}}, "steps": [{"id": "end", "await": {"signal": "end"}}]}
 # Moves one cent into a random wallet, with an entry in the ledger.
 SCRIPT = {"run": ["SELECT move('', floor(random() * 1000)::integer, 1)"]}
-
-
-def compare(rounds: int, baseline: Callable[[], float], variant: Callable[[], float]) -> dict[str, Any]:
-    """Takes two measurements of a rate. The first round only warms up."""
-    rates: dict[Callable[[], float], list[float]] = {baseline: [], variant: []}
-    for number in range(rounds + 1):
-        for measure in (baseline, variant) if number % 2 else (variant, baseline):
-            rates[measure].append(measure())
-    ratios = [new / old for old, new in zip(rates[baseline][1:], rates[variant][1:], strict=True)]
-    return {
-        "baseline_per_second": round(statistics.median(rates[baseline][1:])),
-        "per_second": round(statistics.median(rates[variant][1:])),
-        "ratio": round(statistics.median(ratios), 2),
-        "ratios": [round(ratio, 2) for ratio in ratios],
-    }
 
 
 def steps(sandbox: Sandbox, options: Namespace) -> dict[str, Any]:

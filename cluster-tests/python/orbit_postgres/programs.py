@@ -7,16 +7,14 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
-from contextlib import closing
-from http.client import HTTPConnection
 from typing import Any
 
-from orbit_nodes.process import HOST, Process, kill
-from orbit_nodes.sandbox import ENVIRONMENT, ROOT, TIMEOUT, Node, Response, Sandbox, request, until
+from orbit_nodes.process import Process, kill
+from orbit_nodes.relay import RELAY, RelayProcess
+from orbit_nodes.sandbox import ENVIRONMENT, ROOT, TIMEOUT, Node, Sandbox, until
 
 from .servers import Database
 
-RELAY = ROOT / "relay/orbit-relay"
 JAVA = ROOT / "workers/java"
 PYTHON = [sys.executable, str(ROOT / "workers/python/conformance/postgres_worker.py")]
 COMMANDS = {
@@ -90,27 +88,11 @@ class Caller:
         return json.loads(line)
 
 
-class Relay:
+class Relay(RelayProcess):
     def __init__(
         self, sandbox: Sandbox, nodes: Sequence[Node], database: Database, *flags: str, index: int = 0
     ) -> None:
-        self.name = f"relay-{index}"
-        self._sandbox = sandbox
-        self._health = f"{HOST}:{sandbox.port + 70 + index}"
-        self._command = [*relay_command(nodes, database.url("relay")), f"--health-listen={self._health}", *flags]
-        self.start()
-
-    def start(self) -> None:
-        self.process = self._sandbox.spawn(self.name, self._command)
-        until("the relay's health port", lambda: self.get("/livez").status == 200)
-
-    def get(self, path: str) -> Response:
-        with closing(HTTPConnection(self._health, timeout=TIMEOUT)) as connection:
-            return request(connection, path)
-
-    def metrics(self) -> dict[str, float]:
-        lines = (line.split() for line in self.get("/metrics").text.splitlines() if not line.startswith("#"))
-        return {name.removeprefix("orbit_relay_"): float(value) for name, value in lines}
+        super().__init__(sandbox, [*relay_command(nodes, database.url("relay")), *flags], index)
 
     def await_leadership(self) -> "Relay":
         until("the relay to lead", lambda: self.metrics()["leader"])
