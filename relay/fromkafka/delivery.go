@@ -31,6 +31,7 @@ const (
 // Codes that do not come from Orbit.
 const (
 	unavailable      = "UNAVAILABLE"
+	emptyValue       = "EMPTY_VALUE"
 	headersTooLarge  = "HEADERS_TOO_LARGE"
 	deadLetterFailed = "DEAD_LETTER_FAILED"
 )

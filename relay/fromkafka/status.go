@@ -14,7 +14,9 @@ import (
 )
 
 // loggedMessages are the codes whose messages never quote a record.
-var loggedMessages = []string{unavailable, headersTooLarge, deadLetterFailed, "UNAUTHENTICATED", "WEBHOOK_NOT_FOUND"}
+var loggedMessages = []string{
+	unavailable, emptyValue, headersTooLarge, deadLetterFailed, "UNAUTHENTICATED", "WEBHOOK_NOT_FOUND",
+}
 
 // status is the relay's connection state and counters. It logs their changes.
 type status struct {

@@ -102,7 +102,7 @@ func (w *webhook) signingKey() ([]byte, error) {
 func (w *webhook) post(e *entry) result {
 	// The webhook would take an empty body for {}.
 	if len(e.Value) == 0 {
-		return result{refused, "INVALID_REQUEST", "the value is empty, which is not JSON"}
+		return result{refused, emptyValue, "the value is empty, which is not JSON"}
 	}
 	headers, err := httpHeaders(e)
 	if err != nil {
