@@ -177,6 +177,36 @@ relay:
     # For example, for the database's CA certificate.
     extraVolumes: []
     extraVolumeMounts: []
+  # The relays' connection to Kafka.
+  kafka:
+    # Such as [kafka-0.example.com:9093].
+    brokers: []
+    # TLS with the system's CAs. Each of the next two also turns it on.
+    tls: false
+    # Secret with the key ca.crt.
+    caSecret: ""
+    # Secret with the keys tls.crt and tls.key.
+    clientCertSecret: ""
+    # PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
+    saslMechanism: ""
+    # Secret with the keys username and password.
+    saslSecret: ""
+  # A Deployment of `orbit-relay from-kafka` for each entry of `routes`.
+  fromKafka:
+    # For example:
+    #   orders:                       # Part of the Deployment's name.
+    #     topic: shop.orders
+    #     group: orbit-orders
+    #     webhook: orders             # The name of a webhook with the scheme standard.
+    #     webhookSecret: orders-hook  # Secret with the key secret.
+    #     deadLetter: shop.refused    # Optional.
+    routes: {}
+    # Per route. They share the topic's partitions.
+    replicas: 2
+    resources:
+      requests: {cpu: 100m, memory: 128Mi}
+    extraArgs: []
+    extraEnv: []
 
 # Orbit spreads the replicas of each shard over zones.
 zone:
