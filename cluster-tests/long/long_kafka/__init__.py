@@ -1,0 +1,1 @@
+"""The long suite `kafka`: intake under faults, and its throughput."""
