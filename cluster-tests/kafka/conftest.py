@@ -8,6 +8,7 @@ from orbit_nodes.sandbox import open_sandbox
 from pki import Certificate
 from proxy import Proxy
 
+PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_relay="right";'
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
 
 
@@ -32,7 +33,7 @@ def broker(servers, ca):
         "ssl.truststore.location": ca.file,
         "ssl.client.auth": "required",
         "sasl.enabled.mechanisms": "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512",
-        "plain.sasl.jaas.config": 'org.apache.kafka.common.security.plain.PlainLoginModule required user_relay="right";',
+        "plain.sasl.jaas.config": PLAIN,
         "scram-sha-256.sasl.jaas.config": SCRAM,
         "scram-sha-512.sasl.jaas.config": SCRAM,
     }

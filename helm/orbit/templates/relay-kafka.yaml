@@ -33,7 +33,9 @@ orbit/route: {{ last . | quote }}
 {{- $selector := include "orbit.fromKafkaSelector" (list $ $name) }}
 {{- $host := printf "%s.%s.svc:7400" (include "orbit.name" $) $.Release.Namespace }}
 {{- $volumes := list (list "webhook" $route.webhookSecret "secret") }}
-{{- if $.Values.tls.enabled }}{{ $volumes = append $volumes (list "tls" (include "orbit.tlsSecret" $) "ca.crt") }}{{ end }}
+{{- if $.Values.tls.enabled }}
+{{- $volumes = append $volumes (list "tls" (include "orbit.tlsSecret" $) "ca.crt") }}
+{{- end }}
 {{- with $kafka.caSecret }}{{ $volumes = append $volumes (list "kafka-ca" . "ca.crt") }}{{ end }}
 {{- with $kafka.clientCertSecret }}{{ $volumes = append $volumes (list "kafka-client" . "tls.crt" "tls.key") }}{{ end }}
 {{- with $kafka.saslSecret }}{{ $volumes = append $volumes (list "kafka-sasl" . "password") }}{{ end }}
