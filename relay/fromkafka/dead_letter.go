@@ -2,12 +2,10 @@ package fromkafka
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -21,8 +19,9 @@ func deadLetterOptions() []kgo.Opt {
 	return []kgo.Opt{
 		kgo.ProducerBatchMaxBytes(maxDeadLetterBytes),
 		kgo.ProducerLinger(0),
-		// A rebalance cannot wait for a broker that is down. The price is a possible second copy.
-		kgo.AllowIdempotentProduceCancellation(),
+		// An idempotent write could not be cancelled for a rebalance, and after a purge the broker could drop it as a
+		// repeat. The price is a possible second copy.
+		kgo.DisableIdempotentWrite(),
 	}
 }
 
@@ -35,10 +34,8 @@ func (c *consumer) writeDeadLetter(open context.Context, e *entry, refusal resul
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(open), kafkaTimeout)
 	defer cancel()
 	if err := c.client.ProduceSync(ctx, deadLetter(c.options.deadLetter, e, refusal)).FirstErr(); err != nil {
-		if errors.Is(err, kerr.UnknownTopicID) {
-			// The topic was created again. The client would keep its old id for ever.
-			c.client.PurgeTopicsFromProducing(c.options.deadLetter)
-		}
+		// If the topic was created again, the client would keep its old id for ever.
+		c.client.PurgeTopicsFromProducing(c.options.deadLetter)
 		return result{retried, deadLetterFailed, err.Error()}
 	}
 	return result{deadLettered, refusal.code, refusal.message}
