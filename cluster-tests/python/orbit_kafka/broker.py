@@ -48,7 +48,7 @@ SETTINGS = {
 class Broker:
     def __init__(self, sandbox: Sandbox, secure: Mapping[str, object] | None = None) -> None:
         """`secure` has the settings of a second listener, with SASL and TLS."""
-        self._sandbox = sandbox
+        self.sandbox = sandbox
         self._port = sandbox.port + 60
         self.address = f"{HOST}:{self._port}"
         self.secure_address = f"{HOST}:{self._port + 2}"
@@ -68,10 +68,10 @@ class Broker:
         self.start()
 
     def start(self) -> None:
-        self.process = self._sandbox.spawn("kafka", [*JAVA, "kafka.Kafka", self._config])
+        self.process = self.sandbox.spawn("kafka", [*JAVA, "kafka.Kafka", self._config])
 
         def is_listening() -> bool:
-            assert self.process.poll() is None, self._sandbox.log("kafka")
+            assert self.process.poll() is None, self.sandbox.log("kafka")
             socket.create_connection((HOST, self._port)).close()
             return True
 

@@ -1,15 +1,28 @@
 """A topic, and the offsets of the consumer group with the same name."""
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
-from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, KafkaException, Message, Producer, TopicPartition
-from confluent_kafka.admin import OffsetSpec  # type: ignore[attr-defined]
+from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
 from confluent_kafka.cimpl import NewTopic
 from orbit_nodes.sandbox import TIMEOUT, until
 
 from .broker import Broker
+
+T = TypeVar("T")
+ATTEMPT_TIMEOUT = 5
+
+
+def retried(what: str, read: Callable[[], T]) -> T:
+    """A read can fail or go unanswered while the broker is loading a partition or its groups."""
+
+    def attempt() -> T | None:
+        with suppress(KafkaException):
+            return read()
+        return None
+
+    return until(what, attempt)
 
 
 class Record(NamedTuple):
@@ -24,6 +37,9 @@ class Topic:
         self.broker = broker
         self.name = name
         self.partitions = range(partitions)
+        # It never joins the group. The admin client's calls for offsets can hang or crash while a broker is loading.
+        settings = {"group.id": name, "enable.auto.commit": False, "isolation.level": "read_uncommitted"}
+        self._group = broker.sandbox.enter_context(closing(Consumer(broker.client_settings() | settings)))
         self._create(config or {})
 
     def recreate(self) -> None:
@@ -37,9 +53,9 @@ class Topic:
         until("the topic's leader", self._has_leader)
 
     def _has_leader(self) -> bool:
-        with suppress(KafkaException):
-            return not any(self.ends())
-        return False
+        """The controller confirms a new topic before the broker knows it."""
+        known = self.broker.admin.list_topics(self.name, timeout=TIMEOUT).topics[self.name].partitions
+        return len(known) == len(self.partitions) and not any(self.ends())
 
     def producer(self, **settings: object) -> Producer:
         own = {"enable.idempotence": True, "message.max.bytes": 32 << 20}
@@ -68,24 +84,16 @@ class Topic:
             return consumer.consume(self.ends()[0], TIMEOUT)
 
     def ends(self) -> list[int]:
-        places = [TopicPartition(self.name, partition) for partition in self.partitions]
-        latest = OffsetSpec.latest()  # type: ignore[no-untyped-call]
-        answers = self.broker.admin.list_offsets(dict.fromkeys(places, latest))
-        return [answers[place].result(TIMEOUT).offset for place in places]
+        def end(partition: int) -> int:
+            return self._group.get_watermark_offsets(TopicPartition(self.name, partition), ATTEMPT_TIMEOUT)[1]
+
+        return retried("the end offsets", lambda: [end(partition) for partition in self.partitions])
 
     def committed(self) -> list[int]:
         """The group's offsets. A negative one means none."""
         places = [TopicPartition(self.name, partition) for partition in self.partitions]
-        request = ConsumerGroupTopicPartitions(self.name, places)
-
-        def fetch() -> Any:
-            # A broker that has just started is still loading its groups.
-            with suppress(KafkaException):
-                return self.broker.admin.list_consumer_group_offsets([request])[self.name].result(TIMEOUT)
-            return None
-
-        found = until("the group's coordinator", fetch).topic_partitions
-        return [place.offset for place in sorted(found, key=lambda place: place.partition)]
+        found = retried("the group's offsets", lambda: self._group.committed(places, ATTEMPT_TIMEOUT))
+        return [place.offset for place in found]
 
     def await_committed(self, offsets: list[int] | None = None) -> None:
         """The default is the end of each partition."""
@@ -93,8 +101,7 @@ class Topic:
         until(f"the offsets {expected}", lambda: self.committed() == expected)
 
     def reset_offset(self, offset: int) -> None:
-        request = ConsumerGroupTopicPartitions(self.name, [TopicPartition(self.name, 0, offset)])
-        (place,) = self.broker.admin.alter_consumer_group_offsets([request])[self.name].result(TIMEOUT).topic_partitions
+        (place,) = self._group.commit(offsets=[TopicPartition(self.name, 0, offset)], asynchronous=False)
         assert place.error is None, place.error
 
     def delete_before(self, offset: int) -> None:
