@@ -32,7 +32,7 @@ def test_expressions_read_the_place_key_and_headers(sandbox, topic, webhook):
     }
     description = topic.broker.admin.describe_topics(TopicCollection([topic.name]))[topic.name].result(TIMEOUT)
     topic_id = str(description.topic_id).replace("+", "-").replace("/", "_")
-    assert received["headers"]["webhook-id"] == f"{topic_id}:0:0"
+    assert received["headers"]["webhook-id"] == f"{topic_id}:0:0:0"
 
 
 def test_null_values_and_filtered_records_are_counted(sandbox, topic, webhook):

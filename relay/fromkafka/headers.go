@@ -22,7 +22,10 @@ type topicID [16]byte
 func (id topicID) String() string { return base64.RawURLEncoding.EncodeToString(id[:]) }
 
 // deliveryID must never change between releases, or an upgrade would repeat the effects of uncommitted records.
-func (e *entry) deliveryID() string { return fmt.Sprintf("%s:%d:%d", e.topicID, e.Partition, e.Offset) }
+// A broker that has lost the end of a log reuses its offsets, but under a later leader epoch.
+func (e *entry) deliveryID() string {
+	return fmt.Sprintf("%s:%d:%d:%d", e.topicID, e.Partition, e.Offset, e.LeaderEpoch)
+}
 
 // httpHeaders describes a record. Its key and header values can hold any bytes, so they travel in Base64.
 func httpHeaders(e *entry) (http.Header, error) {
