@@ -288,6 +288,11 @@ pub(crate) fn error_message(code: &str, message: &str) -> String {
     }
 }
 
+/// The same for a node's sentence about an execution, which has the message in parentheses after the code.
+pub(crate) fn explanation(sentence: &str) -> String {
+    sentence.replace("AWAIT_TIMEOUT (no ", &format!("AWAIT_TIMEOUT ({}", error_message("AWAIT_TIMEOUT", "no ")))
+}
+
 /// Formats a failed expectation of a test case, with the released or the current text. It may span lines.
 pub(crate) fn difference(difference: &Difference) -> String {
     if matches!(selected(), Wording::Released) {

@@ -7,7 +7,7 @@ use workflow::case;
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
 use crate::cli::args::values;
-use crate::cli::output::{Output, permit, table, time};
+use crate::cli::output::{Output, permit, table, time, wording};
 
 /// List the units of an execution, or show one with its payloads.
 #[derive(Debug, clap::Args)]
@@ -104,7 +104,8 @@ pub(super) fn details(unit: &UnitSummary) -> String {
 }
 
 fn error(unit: &UnitSummary) -> Option<String> {
-    unit.error.as_ref().map(|error| format!("{} {}", error.code, error.message).trim_end().to_owned())
+    let error = unit.error.as_ref()?;
+    Some(format!("{} {}", error.code, wording::error_message(&error.code, &error.message)).trim_end().to_owned())
 }
 
 fn print_payload(output: &mut Output, unit: UnitDetails) {

@@ -6,7 +6,7 @@ use workflow::case;
 
 use super::{hints, print_attention, print_facts, print_title};
 use crate::cli::commands::execution::units;
-use crate::cli::output::{Output, permit, table};
+use crate::cli::output::{Output, permit, table, wording};
 
 /// Maximum length of the input and the output, in characters.
 const PAYLOAD_MAX: usize = 500;
@@ -23,9 +23,9 @@ pub(super) fn print(
     let Explanation { message, mut units, units_omitted, root_cause, steps, parent_execution_id, as_of_ms } =
         explanation;
     print_title(output, state);
-    output.line(message);
+    output.line(wording::explanation(&message));
     if let Some(cause) = root_cause {
-        output.line(format_args!("In {}: {}", cause.execution_id, cause.message));
+        output.line(format_args!("In {}: {}", cause.execution_id, wording::explanation(&cause.message)));
     }
     output.line("");
     print_facts(output, state, notes, PAYLOAD_MAX);
