@@ -132,7 +132,7 @@ impl Language {
                 tools: "Python 3.11 or later",
                 make_rules: example!("python/rules.mk.in"),
                 ignored: "/.venv\n__pycache__\n",
-                worker: ("worker.py", example!("python/worker.py")),
+                worker: ("worker.py", example!("python/signup_worker.py")),
                 worker_test: ("test_worker.py", example!("python/test_worker.py")),
                 others: &[("requirements.txt", example!("python/requirements.txt.in"))],
             },
