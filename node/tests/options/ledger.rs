@@ -114,6 +114,35 @@ fn forced_cancel_leaves_the_charge_of_a_child_open_and_its_parent_shows_it() {
 }
 
 #[test]
+fn parent_takes_over_the_items_of_a_child_only_if_that_has_completed() {
+    let late = "steps: [{id: charge, task: t, timeout: 1ms, retry: {max_attempts: 1}, compensate: {task: t}}]";
+    let doubtful = "steps: [{id: charge, task: t, retry: {max_attempts: 1}, on_failure: continue}]";
+    let parent = |child| {
+        let pay = format!("{{id: pay, {}, compensate: {{task: t}}}}", calls(child));
+        document(&format!("{child}-order"), &format!("steps: [{pay}, {{id: rest, sleep: 1h, after: [pay]}}]"))
+    };
+    let children = [document("late", late), document("doubtful", doubtful)];
+    let shop = Shop::new(&[&children[0], &children[1], &parent("late"), &parent("doubtful")]);
+    shop.start("late-order", "failed");
+    shop.take("charge");
+    shop.fail("compensate:charge");
+    shop.succeed("compensate:pay");
+    shop.ends("failed", "FAILED");
+
+    shop.start("doubtful-order", "done");
+    shop.post("tasks/fail", json!({"token": shop.take("charge")["token"], "error_code": "LOST", "unknown": true}));
+    eventually("the sleep", || (shop.ids("step=rest") == ["done"]).then_some(()));
+    assert_eq!(shop.open_items("done"), ["1/doubt:charge"]);
+    shop.run("cancel done");
+    shop.succeed("compensate:pay");
+    shop.ends("done", "CANCELLED");
+    // A settlement wakes the indexer, which would otherwise wait for its next round.
+    shop.settle("failed");
+    eventually("the handover", || shop.open_items("done").is_empty().then_some(()));
+    assert_eq!(shop.open_items("failed.pay"), ["1/doubt:charge", "1/failed_undo:charge", "1/failure"]);
+}
+
+#[test]
 fn success_that_arrives_after_its_refund_is_an_open_item() {
     let shop = Shop::new(&[&document("order", SAGA)]);
     shop.start("order", "o");

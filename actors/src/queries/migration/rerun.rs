@@ -164,7 +164,8 @@ pub(crate) struct ParentUnit {
     pub(crate) happened: bool,
     /// True if the compensation of the unit, or of a block around it, has begun.
     pub(crate) is_compensated: bool,
-    /// The time at which such a compensation began, if it has succeeded.
+    /// The time at which such a compensation began, if both it and the unit have succeeded. Without the child's
+    /// output, a compensation may find nothing to undo.
     #[serde(default)]
     pub(crate) undone_since_ms: Option<u64>,
     /// The execution that supersedes the parent.
@@ -191,7 +192,8 @@ impl ShardRead for ReadParentUnit {
                 let undo = parent.unit(&format!("{COMPENSATE}{at}"))?;
                 // Only the innermost compensation stands for the child.
                 if let Some(undo) = undo.filter(|_| !std::mem::replace(&mut is_compensated, true)) {
-                    undone_since_ms = (undo.status == Status::Succeeded).then_some(undo.started_at_ms);
+                    let is_undone = undo.status == Status::Succeeded && unit.status == Status::Succeeded;
+                    undone_since_ms = is_undone.then_some(undo.started_at_ms);
                 }
             }
             Ok(Some(ParentUnit {
