@@ -39,7 +39,8 @@ def test_no_secret_is_logged_at_level_trace(sandbox, ca, issuer):
 def test_help_shows_no_secret(command):
     names = ["ORBIT_TOKEN", "ORBIT_AUTH_ADMIN_TOKEN", "ORBIT_AUTH_WORKER_TOKEN", "ORBIT_CLUSTER_SECRET"]
     result = orbit(*command.split(), "--help", env=dict.fromkeys(names, SECRET))
-    assert "token" in result.stdout and SECRET not in result.stdout + result.stderr
+    assert ("--data-dir" if command == "dev" else "token") in result.stdout
+    assert SECRET not in result.stdout + result.stderr
 
 
 @pytest.mark.parametrize("value", [SECRET, f'"{SECRET}', f'"{SECRET} x"', f'["{SECRET}"]'])
