@@ -30,7 +30,8 @@
 //!                   batches that test their selection in the commit that acts, and that skip repeats;
 //!                   rules 3; the deadlines of children and signals; table 28, tombstones; definitions with
 //!                   `stable_keys` or relative schema references; retained executions; batches that retain, or
-//!                   filter by `finished_until`; counts of cancelled runs
+//!                   filter by `finished_until`; counts of cancelled runs; table 29, the change feed; definitions with
+//!                   mutable attributes or expected failures; counts by error code; batches that filter by lists
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -164,6 +165,10 @@ pub(crate) const TOMBSTONES: u32 = 6;
 pub(crate) const RETAINED_EXECUTIONS: u32 = 6;
 /// The first format that counts cancelled runs in the activity of workflows.
 pub(crate) const CANCEL_COUNTS: u32 = 6;
+/// The first format with the change feed.
+pub(crate) const CHANGE_FEED: u32 = 6;
+/// The first format with mutable attributes and expected failures, and whose batches may filter by lists of values.
+pub(crate) const BUSINESS_STATE: u32 = 6;
 /// The first format whose schemas may have references that are relative to a base URI.
 pub(crate) const RELATIVE_REFERENCES: u32 = 6;
 
@@ -172,7 +177,7 @@ pub(crate) const RELATIVE_REFERENCES: u32 = 6;
 const RULES_KNOWN: [u32; 3] = [RULES, 2, NEWEST_RULES];
 
 /// Each table's id, and the format that introduced it.
-const TABLES: [(u8, u32); 37] = [
+const TABLES: [(u8, u32); 38] = [
     (1, 1),
     (2, 1),
     (3, 1),
@@ -201,6 +206,7 @@ const TABLES: [(u8, u32); 37] = [
     (26, ACTIVITY),
     (27, LEDGER),
     (28, TOMBSTONES),
+    (29, CHANGE_FEED),
     (32, 1),
     (33, 1),
     (34, 1),
@@ -276,8 +282,10 @@ pub(crate) fn check_definition(document: &CompiledDocument, cluster: Option<&[u8
     let retention = extras.retains_open_items.then_some(("`retain_open_items`", LEDGER));
     let keys = extras.has_stable_keys.then_some(("`stable_keys`", TOMBSTONES));
     let references = extras.has_relative_references.then_some(("a relative `$ref`", RELATIVE_REFERENCES));
-    let newest =
-        keys.or(references).or(retention).or(functions).or(extras.has_replies.then_some(("`reply_to`", REPLIES)));
+    let mutable = (!extras.mutable_attributes.is_empty()).then_some(("a mutable attribute", BUSINESS_STATE));
+    let expected = (!extras.expected_failures.is_empty()).then_some(("`expected_failures`", BUSINESS_STATE));
+    let newest = mutable.or(expected).or(keys).or(references).or(retention).or(functions);
+    let newest = newest.or(extras.has_replies.then_some(("`reply_to`", REPLIES)));
     let newest = newest.or(schema).or(dispatch_order).or(callbacks).or(next_version).or(on_failure).or(calendar);
     let newest = newest.or(used.map(|extension| (extension, EXPRESSION_EXTENSIONS)));
     let Some((extension, needed)) = newest.filter(|(_, needed)| format < *needed) else {

@@ -1,12 +1,14 @@
 //! Items that only Orbit's own crates use. They are not covered by the compatibility promise.
 
-pub use crate::api::query::{Comparison, Conditions, ExecutionQuery, ExplainedPage, GroupBy, ProblemFilter};
+pub use crate::api::query::{
+    ANY_ATTRIBUTE, Comparison, Conditions, ExecutionQuery, ExplainedPage, GroupBy, ProblemFilter,
+};
 pub use crate::backup::catalog::{Catalog, Selection};
 pub use crate::backup::restore::Restore;
 pub use crate::backup::store::{BackupFault, BackupSettings, BackupStore, DEFAULT_TARGET};
 pub use crate::cluster::PlacementOptions;
 pub use crate::cluster::availability::Outage;
-pub use crate::context::ProgressOptions;
+pub use crate::context::{ProgressOptions, RetentionOptions};
 pub use crate::engine::EngineCore;
 pub use crate::engine::backtest::BacktestReport;
 pub use crate::engine::batches::{BATCH_IDS_MAX, BatchRequest, MigrationTarget, OnRepeat, RecoveryAction};
@@ -22,6 +24,7 @@ pub use crate::execution::request::StartTime;
 pub use crate::explain::parent_message;
 pub use crate::failure::describe_refused_migration;
 pub use crate::pattern::matches_pattern;
+pub use crate::queries::changes::{ChangeFilter, FeedStart};
 pub use crate::queries::migration::RecoveryReport;
 pub use crate::released::engine::{Update, UpdateKind};
 pub use crate::routing::deletion_audit::{DeletionAudit, DeletionCause};

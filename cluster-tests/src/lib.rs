@@ -16,6 +16,7 @@
 //! - [`migration`]: migrations are recorded once, and later work uses the new version (I33);
 //! - [`limit`]: concurrency limits, mutexes and rates hold (I34–I36);
 //! - [`keyed`]: delivery by key (I38, I39), [`deferred`]: deferred tasks (I40, I41), and [`stream`]: streams (I42);
+//! - `feed`: the change feed agrees with the histories (I60);
 //! - [`bank`]: transfers conserve the total balance (I29);
 //! - [`ledger`]: responses to clients and workers match the histories (I11, I15–I17, I21);
 //! - [`operation`]: recorded client operations, and [`linear`]: the linearizability checker;
@@ -39,6 +40,8 @@ pub mod deferred;
 mod deprecated;
 pub mod dispatch;
 pub mod family;
+#[doc(hidden)]
+pub mod feed;
 pub mod history;
 pub mod jepsen;
 pub mod keyed;

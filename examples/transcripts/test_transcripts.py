@@ -17,6 +17,7 @@ PAGES = [
 # Pages with their folders in examples/. Each gets its own node, because `orbit-functions check` reads all executions.
 OTHER_PAGES = {
     "callbacks.md": "callbacks",
+    "changes.md": "changes",
     "changing-functions.md": "functions",
     "durable-functions.md": "functions",
     "http-task.md": "http-task",

@@ -163,6 +163,8 @@ list::events! {
     } + {
         /// The wait or event handler whose signals get the output as their reply.
         reply_to: Key,
+        /// The attributes that the step has set, as an object. Null clears one.
+        attributes: Payload,
     }
     /// An attempt failed.
     StepAttemptFailed {
@@ -432,5 +434,12 @@ impl working::Event {
                 | Self::WorkflowTimedOut(_)
                 | Self::WorkflowContinuedAsNew(_)
         )
+    }
+}
+
+impl working::StepSucceeded {
+    /// A success that neither replies nor sets attributes.
+    pub(crate) fn new(step: Key, attempt: u32, output: Option<Payload>) -> Self {
+        Self { step, attempt, output, reply_to: None, attributes: None }
     }
 }

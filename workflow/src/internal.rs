@@ -10,6 +10,7 @@ pub mod ledger {
     pub use crate::ledger::*;
 }
 
+pub use crate::attributes::{attribute_update, evolve_attributes};
 pub use crate::backtest::BacktestDifference;
 pub use crate::calendar::{Cron, Zone};
 pub use crate::case::explore::{

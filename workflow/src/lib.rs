@@ -30,6 +30,7 @@
 //! # Run
 //!
 //! - [`decide`]: the language rules, which derive the next events from a state
+//! - `attributes`: the updates of mutable attributes
 //! - `ledger`: the effects of a run on the outside world, and those that need an operator
 //! - [`command`]: external commands and their results, including migration to another definition
 //!
@@ -47,6 +48,7 @@
 
 #![warn(missing_docs, unreachable_pub)]
 
+mod attributes;
 mod backtest;
 mod calendar;
 pub mod case;

@@ -243,7 +243,7 @@ impl Command for AssumedEnd {
         let unit = state.unit(&step).filter(is_open).filter(|_| !state.is_over()).ok_or(Refusal::NotInFlight)?;
         let attempt = unit.attempt;
         if key::is_undo(&step) {
-            context.emit(StepSucceeded { step, attempt, output: Some(Payload::null()), reply_to: None });
+            context.emit(StepSucceeded::new(step, attempt, Some(Payload::null())));
         } else if matches!(unit.work, Some(Work::Child(_))) {
             let error = TaskError::permanent("CHILD_CANCELLED", "");
             let unknown = TaskError::leaves_outcome_unknown(&error.code);

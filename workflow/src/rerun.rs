@@ -115,7 +115,7 @@ fn plan_edited(
     let requested = versions.flat_map(|(definition, from)| select::requested(definition, from, chosen)).collect();
     check_unknown_outcomes(origin, &repeated, &requested)?;
     function::check_repeats(origin, &repeated, &requested, chosen)?;
-    let events = events::write(origin, &kept);
+    let events = events::write(origin, &kept, &new.extras);
     let bytes: usize = events.iter().map(|event| event.weight() + event.step().map_or(0, |key| key.len())).sum();
     if events.len() > EVENTS_MAX || bytes > BYTES_MAX {
         return Err(too_large());

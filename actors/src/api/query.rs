@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use workflow::internal::CollectTree;
 
 use super::{ExecutionPage, ListExecutions, StatusWord, Summary};
-pub use comparison::Comparison;
+pub use comparison::{ANY_ATTRIBUTE, Comparison};
 pub(crate) use id_page::IdPage;
 pub use problem::ProblemFilter;
 pub(crate) use problem::ProblemKind;
@@ -53,6 +53,8 @@ pub struct Conditions {
     pub finished_since_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub finished_until_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub workflows: Vec<String>,
 }
 
 impl Conditions {
@@ -60,6 +62,11 @@ impl Conditions {
     pub(crate) fn has_newer(&self) -> bool {
         let Self { problem, error_code, parent, id_prefix, without_attention, .. } = self.clone();
         *self != Self { problem, error_code, parent, id_prefix, without_attention, ..Self::default() }
+    }
+
+    /// True if a condition has a list of values.
+    pub(crate) fn has_list(&self) -> bool {
+        !self.workflows.is_empty() || self.comparisons.iter().any(|comparison| comparison.as_list().is_some())
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -138,6 +145,18 @@ impl ExecutionQuery {
     pub(crate) fn accepts_status(&self, status: StatusWord) -> bool {
         let given = self.given_statuses();
         given.is_empty() || given.contains(&status)
+    }
+
+    /// The workflows that the filter names.
+    pub fn named_workflows(&self) -> impl Iterator<Item = &String> {
+        self.filter.workflow.iter().chain(&self.conditions.workflows)
+    }
+
+    /// True if both the filter and the caller's scope allow a workflow.
+    pub(crate) fn accepts_workflow(&self, name: &String) -> bool {
+        self.workflows.as_ref().is_none_or(|scope| scope.contains(name))
+            && self.filter.workflow.as_ref().is_none_or(|wanted| wanted == name)
+            && (self.conditions.workflows.is_empty() || self.conditions.workflows.contains(name))
     }
 
     /// False if the id alone shows that an execution does not match.

@@ -3,6 +3,7 @@
 //!
 //! A mark stays until that is done, so each step is repeated after a failure and is safe to repeat.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,13 +12,14 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::PartKind;
 use orbit_raft::state_store::read::Reader;
 use orbit_raft::{Part, Write};
-use orbit_wire::engine::{FoldedItems, LedgerMark, Successor};
+use orbit_wire::engine::{ChangeKind, ChangeRow, FoldedItems, LedgerMark, Successor};
 use orbit_wire::node::{CloseItems, SetSuccessor};
 use tokio::time::{Instant, sleep, timeout};
 use workflow::event::Parent;
 use workflow::internal::CollectTree;
 use workflow::internal::ledger::{ItemKind, Ledger};
 use workflow::state::RunStatus;
+use xxhash_rust::xxh3::xxh3_64;
 
 use super::problem_indexer::{CHUNK_SIZE, PASS_INTERVAL, PAUSE, UPGRADE_DELAY, commit, part};
 use crate::context::Context;
@@ -30,7 +32,7 @@ use crate::queries::migration::ReadParentUnit;
 use crate::routing::Router;
 use crate::shard::Shard;
 use crate::storage::run_snapshot::RunSnapshot;
-use crate::storage::{ledger, part_if, table};
+use crate::storage::{changes, ledger, part_if, table};
 
 /// Minimum time from a commit that marks a run to the pass that it causes, so that one pass serves many.
 const WAKE_DELAY: Duration = Duration::from_millis(200);
@@ -50,6 +52,8 @@ struct MarkedRun {
     run: u32,
     created_at_ms: u64,
     seq: u64,
+    workflow: String,
+    version: String,
     parent: Option<Parent>,
     /// The execution that this cancelled rerun has to release.
     predecessor: Option<String>,
@@ -99,36 +103,69 @@ async fn pass(router: &Arc<Router>, context: &Arc<Context>, scope: Scope) -> Res
                 continue;
             }
             match review(router, context, &key, mark).await {
-                Ok(write) => {
-                    parts.extend(write.map(|it| part_if(PartKind::Retention, key.to_vec(), Some(row), vec![it])))
-                }
+                Ok(writes) if writes.is_empty() => {}
+                Ok(writes) => parts.push(part_if(PartKind::Retention, key.to_vec(), Some(row), writes)),
                 Err(error) => tracing::debug!(shard = context.shard, %error, "failed to fold a marked run; retrying"),
             }
         }
         if !parts.is_empty() {
             commit(context, parts).await?;
+            context.feed.notify_waiters();
         }
     }
 }
 
-/// The change that a mark needs.
-async fn review(router: &Arc<Router>, context: &Arc<Context>, key: &Bytes, mark: LedgerMark) -> Result<Option<Write>> {
+/// The writes that a mark needs.
+async fn review(router: &Arc<Router>, context: &Arc<Context>, key: &Bytes, mark: LedgerMark) -> Result<Vec<Write>> {
     let removal = table::delete(key.to_vec());
     let Some(mut marked) = read(context, key, mark.folded.as_ref().map(|folded| folded.seq)).await? else {
-        return Ok(Some(removal));
+        return Ok(vec![removal]);
     };
+    let mut writes = feed_writes(context, &marked)?;
     if let Some(predecessor) = marked.predecessor.take() {
         release(router, &marked, predecessor).await?;
     }
     let folded = marked.ledger.as_ref().map(|ledger| ledger::folded_items(ledger, marked.seq));
     let items = folded.as_ref().or(mark.folded.as_ref()).map_or(0, |folded| folded.items.len());
     if items == 0 && marked.ledger.as_ref().is_some_and(|ledger| !ledger.is_pending) {
-        return Ok(Some(removal));
+        writes.push(removal);
+        return Ok(writes);
     }
     if let Some(folded) = folded.as_ref().or(mark.folded.as_ref()).filter(|_| items > 0) {
         hand_to_ancestor(router, context, key, &marked, folded).await?;
     }
-    Ok(folded.map(|folded| ledger::with_items(key, &mark, folded)))
+    writes.extend(folded.map(|folded| ledger::with_items(key, &mark, folded)));
+    Ok(writes)
+}
+
+/// Adds a change to the feed if the open items differ from those that it last reported.
+fn feed_writes(context: &Context, marked: &MarkedRun) -> Result<Vec<Write>> {
+    let Some(ledger) = &marked.ledger else { return Ok(Vec::new()) };
+    let names = Vec::from_iter(ledger.open_items().map(|item| item.name()));
+    let digest = (!names.is_empty()).then(|| [&[1], &xxh3_64(names.join("\0").as_bytes()).to_be_bytes()[..]].concat());
+    let key = changes::reported_key(&marked.id, marked.run);
+    if context.group.read(|reader| reader.get(&key)).map_err(of_storage)?.as_deref() == digest.as_deref() {
+        return Ok(Vec::new());
+    }
+    let kinds: BTreeSet<_> = ledger.open_items().map(|item| item.kind.name().to_owned()).collect_tree();
+    let change = ChangeRow {
+        kind: ChangeKind::OpenItems.into(),
+        time_ms: context.group.now_ms(),
+        execution_id: marked.id.clone(),
+        created_at_ms: marked.created_at_ms,
+        run: marked.run,
+        seq: marked.seq,
+        workflow: marked.workflow.clone(),
+        version: marked.version.clone(),
+        open_items: Some(names.len() as u64),
+        item_kinds: Vec::from_iter(kinds),
+        ..ChangeRow::default()
+    };
+    let reported = match digest {
+        Some(digest) => table::put(key, digest),
+        None => table::delete(key),
+    };
+    Ok(vec![reported, changes::append(&change)])
 }
 
 /// `None` if the run is gone. It is not folded if `folded_seq` is its last event.
@@ -163,6 +200,8 @@ impl MarkedRun {
             run,
             created_at_ms: head.first_created_at_ms,
             seq: head.seq,
+            workflow: record.workflow.clone(),
+            version: record.version.clone(),
             parent: head.parent.clone(),
             predecessor: origin.and_then(|origin| origin.predecessor.clone()),
             ledger,

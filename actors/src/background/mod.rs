@@ -1,7 +1,7 @@
 //! Loops that run on the leader of a Raft group.
 //!
 //! - `outbox_sender`: delivers messages between executions; `outbox_lanes`: chooses the next ones
-//! - `retention`: deletes expired runs, signals and batches
+//! - `retention`: deletes expired runs, signals and batches; `change_retention`: the same for the change feed
 //! - `batch_runner`: runs batch operations; `batch_action`: applies one to a chunk of executions
 //! - `scheduler`: fires due schedules
 //! - `permit_owner`: grants the permits of limits; `claim_reviewer`: applies new limits to existing work
@@ -29,6 +29,7 @@ pub(crate) mod activity_recorder;
 pub(crate) mod batch_action;
 mod batch_runner;
 mod batch_selection;
+mod change_retention;
 mod claim_reviewer;
 mod clock_recorder;
 mod ledger_indexer;
@@ -53,6 +54,7 @@ pub(crate) fn spawn_for_replica(router: &Arc<Router>, shard: &Arc<Shard>, settin
         spawn_boxed(scheduler::run(Arc::clone(router), Arc::clone(shard))),
         spawn_boxed(permit_owner::run(Arc::clone(router), Arc::clone(shard))),
         spawn_boxed(claim_reviewer::run(Arc::clone(shard))),
+        spawn_boxed(change_retention::run(Arc::clone(shard))),
         spawn_boxed(stall_detector::run(Arc::clone(shard))),
         spawn_boxed(activity_recorder::run(Arc::clone(router), Arc::clone(shard))),
         spawn_boxed(problem_indexer::run(Arc::clone(shard))),

@@ -217,7 +217,7 @@ async fn waits_for_items(shard: &Arc<Shard>, id: &str, run: u32) -> Result<bool>
     let has_items = move |reader: &Reader<'_>| {
         let newest = RunSnapshot::open(reader, &id, None)?;
         let definition = own.definitions.of_run(newest.record())?;
-        if !own.retains_open_items && !definition.extras.retains_open_items {
+        if !own.retention.waits_for_open_items && !definition.extras.retains_open_items {
             return Ok(false);
         }
         let candidates = ledger::candidate_runs(reader, &id, newest.head(), newest.record())?.into_keys();

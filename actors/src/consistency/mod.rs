@@ -22,6 +22,7 @@ use scan::Scan;
 mod activity;
 mod batches;
 mod callbacks;
+mod changes;
 mod checker;
 mod cluster_rows;
 mod index;
@@ -107,6 +108,8 @@ pub(crate) enum Rule {
     Progress,
     /// The counts for charts are readable. Findings use the rule name `list`.
     Activity,
+    /// The change feed is readable and in order. Findings use the rule name `list`.
+    Changes,
 }
 
 impl Rule {
@@ -115,7 +118,7 @@ impl Rule {
             Self::LostWrite => Self::History.name(),
             Self::Orphan | Self::Callback => Self::Awaited.name(),
             Self::Schedule => Self::Timers.name(),
-            Self::Batch | Self::Webhook | Self::Activity => Self::List.name(),
+            Self::Batch | Self::Webhook | Self::Activity | Self::Changes => Self::List.name(),
             Self::Permit | Self::Limit => Self::InFlight.name(),
             Self::Placement => Self::Replicas.name(),
             Self::Progress => Self::Cause.name(),
@@ -126,6 +129,7 @@ impl Rule {
     fn advice(self) -> &'static str {
         match self {
             Self::Activity => "only the charts of this workflow are affected; report this finding",
+            Self::Changes => "readers of the change feed may need a new cursor; report this finding",
             Self::Batch => "stop the batch if it is running, start it again, and report this finding",
             Self::History | Self::Fold | Self::State => {
                 "compare the replicas (rule `replicas`): if one differs, replace that node; if all are equal, keep the \

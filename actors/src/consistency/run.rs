@@ -1,6 +1,7 @@
 //! Checks one run. Its history must be complete, and its rows must equal the state folded from that history. An
 //! unfinished run must be waiting for something, or it would be stuck.
 
+use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
@@ -9,7 +10,9 @@ use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::RunRecord;
 use workflow::internal::Envelope;
 use workflow::internal::working::{Event, Facts, LoadedDefinition, NEWEST_RULES, RowKind, RunState, awaits};
+use workflow::internal::{attribute_update, evolve_attributes};
 use workflow::state::{Status, Unit};
+use workflow::value::Value;
 
 use super::payloads::HistoryPayloads;
 use super::{Findings, Rule, Scope};
@@ -20,6 +23,7 @@ use crate::history;
 use crate::id::is_id;
 use crate::storage::awaited::{self, WaitingUnit};
 use crate::storage::payloads::PayloadCache;
+use crate::storage::read::state::attributes as stored_attributes;
 use crate::storage::rows::RowSubset;
 use crate::storage::{annotations, table};
 
@@ -47,7 +51,7 @@ pub(super) fn check(
 ) -> Result<RunCheck> {
     let at = Scope::run(id, run);
     let mut looked = RunCheck::default();
-    let Folded { state, rules, first_hash, payloads } = match fold(reader, id, run, &mut looked.events)? {
+    let Folded { state, rules, first_hash, payloads, attributes } = match fold(reader, id, run, &mut looked.events)? {
         Ok(folded) => folded,
         Err((place, found, expected)) => {
             findings.add(Rule::History, at, place, found, expected);
@@ -77,6 +81,9 @@ pub(super) fn check(
     };
     if let Some((place, found, expected)) = migration_fault(&record, &first_hash, last) {
         findings.add(Rule::Fold, at, place, found, expected);
+    }
+    if attributes.is_some_and(|folded| stored_attributes(&record.attributes).ok() != Some(folded)) {
+        findings.add(Rule::Fold, at, "attributes", "other values", "those that the history has set");
     }
     if let Some(successor) =
         record.successor.as_ref().filter(|next| !is_id(&next.execution_id) || *next.execution_id == **id)
@@ -144,6 +151,8 @@ struct Folded {
     /// The hash of the definition that the run began with.
     first_hash: String,
     payloads: HistoryPayloads,
+    /// The attributes, if a step has set any.
+    attributes: Option<BTreeMap<String, Value>>,
 }
 
 /// The location of a fault, the value found and the value expected.
@@ -154,6 +163,8 @@ fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std
     let (mut state, mut rules, mut fault) = (RunState::default(), 0, None);
     let (mut payloads, mut cache) = (HistoryPayloads::default(), PayloadCache::default());
     let mut first_hash = String::new();
+    let mut attributes = BTreeMap::new();
+    let mut has_update = false;
     let mut decode = |seq, row: &[u8]| -> std::result::Result<_, Box<dyn std::error::Error>> {
         let mut recorded = history::decode_event(seq, Envelope::open(row)?.outline)?;
         cache.resolve(reader, (id, run), row, &mut recorded)?;
@@ -173,6 +184,8 @@ fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std
                     rules = created.rules;
                     first_hash.clone_from(&created.definition_hash);
                 }
+                has_update |= attribute_update(&recorded.event).is_some();
+                evolve_attributes(&mut attributes, &recorded.event);
                 state.evolve(&recorded);
                 *events += 1;
                 ControlFlow::Continue(())
@@ -188,7 +201,8 @@ fn fold(reader: &Reader<'_>, id: &str, run: u32, events: &mut u64) -> Result<std
     if fault.is_none() && rules == 0 {
         fault = Some(("event 1".to_owned(), "no WorkflowCreated".to_owned(), "the beginning of a run".to_owned()));
     }
-    Ok(fault.map_or(Ok(Folded { state, rules, first_hash, payloads }), Err))
+    Ok(fault
+        .map_or(Ok(Folded { state, rules, first_hash, payloads, attributes: has_update.then_some(attributes) }), Err))
 }
 
 /// Compares the stored rows with the folded state.

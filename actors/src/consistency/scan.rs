@@ -40,6 +40,8 @@ enum Stage {
     Activity(Vec<u8>),
     /// The scan is reading the tombstones, and continues at this key.
     Tombstones(Vec<u8>),
+    /// The scan is reading the change feed, and continues at this key.
+    Changes(Vec<u8>),
     /// The scan is reading the claims and permits, and continues at this key.
     Limits(Vec<u8>),
     /// The scan is reading the topics and completion tokens, and continues at this key.
@@ -119,7 +121,9 @@ impl Scan {
             Stage::Activity(from) => super::activity::scan_chunk(reader, from, &mut self.findings)?
                 .map_or_else(|| Stage::Tombstones(crate::storage::tombstones::all().from), Stage::Activity),
             Stage::Tombstones(from) => super::tombstones::scan_chunk(reader, from, &mut self.findings)?
-                .map_or(Stage::Callbacks(Vec::new()), Stage::Tombstones),
+                .map_or_else(|| Stage::Changes(crate::storage::changes::all().from), Stage::Tombstones),
+            Stage::Changes(from) => super::changes::scan_chunk(reader, from, &mut self.findings)?
+                .map_or(Stage::Callbacks(Vec::new()), Stage::Changes),
             Stage::Callbacks(from) => self
                 .callbacks
                 .scan_chunk(reader, from, &mut self.findings)?

@@ -11,6 +11,7 @@
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::time::Duration;
 
 use futures::future::BoxFuture;
 use orbit_raft::internal::GroupHandle;
@@ -90,6 +91,21 @@ pub(crate) struct RunCounters {
     pub(crate) long_histories: AtomicU64,
 }
 
+/// The settings of retention that the released `Settings` lack.
+#[derive(Clone, Copy, Debug)]
+pub struct RetentionOptions {
+    /// True if retention waits for the open items of every workflow.
+    pub waits_for_open_items: bool,
+    /// Time for which the change feed keeps a change.
+    pub changes: Duration,
+}
+
+impl Default for RetentionOptions {
+    fn default() -> Self {
+        Self { waits_for_open_items: false, changes: Duration::from_secs(3 * 24 * 3_600) }
+    }
+}
+
 /// Node-wide services that every shard uses.
 pub(crate) struct Services {
     pub(crate) dispatcher: Dispatcher,
@@ -103,7 +119,7 @@ pub(crate) struct Services {
     pub(crate) pause: ClusterPause,
     pub(crate) counters: Arc<RunCounters>,
     pub(crate) progress: ProgressOptions,
-    pub(crate) retains_open_items: bool,
+    pub(crate) retention: RetentionOptions,
 }
 
 /// State that a shard shares with its executions.
@@ -142,6 +158,8 @@ pub(crate) struct Context {
     pub(crate) expiries: Notify,
     /// Wakes the ledger indexer after a commit that has marked a run.
     pub(crate) ledger_marks: Notify,
+    /// Wakes the readers of the change feed after a commit that has added to it.
+    pub(crate) feed: Notify,
     pub(crate) activity: pending_activity::PendingActivity,
     pub(crate) due_schedules: DueSchedules,
     pub(crate) lost_tasks: LostTasks,
@@ -154,8 +172,7 @@ pub(crate) struct Context {
     pub(crate) output_bytes_max: usize,
     /// Retention for workflows that set none.
     pub(crate) retention_ms: u64,
-    /// True if retention waits for the open items of every workflow.
-    pub(crate) retains_open_items: bool,
+    pub(crate) retention: RetentionOptions,
     /// Limits the number of requests that are queued on the shard.
     pub(crate) permits: Arc<Semaphore>,
     health: ClusterHealth,
@@ -206,6 +223,7 @@ impl Context {
             batches: Notify::new(),
             expiries: Notify::new(),
             ledger_marks: Notify::new(),
+            feed: Notify::new(),
             activity: pending_activity::PendingActivity::default(),
             due_schedules: DueSchedules::default(),
             lost_tasks: LostTasks::default(),
@@ -215,7 +233,7 @@ impl Context {
             telemetry: Arc::clone(&services.telemetry),
             trace_progress: ExportProgress::default(),
             retention_ms: millis(settings.retention),
-            retains_open_items: services.retains_open_items,
+            retention: services.retention,
             output_bytes_max: settings.output_bytes_max,
             permits: Arc::new(Semaphore::new(settings.in_flight_max)),
             health: services.health.clone(),

@@ -112,6 +112,9 @@ impl EngineCore {
         if request.query.conditions.finished_until_ms.is_some() {
             self.router()?.formats.allows(format::RETAINED_EXECUTIONS)?;
         }
+        if request.query.conditions.has_list() {
+            self.router()?.formats.allows(format::BUSINESS_STATE)?;
+        }
         if request.on_repeat == OnRepeat::Skip {
             self.router()?.formats.allows(format::BATCH_CONDITIONS)?;
         }

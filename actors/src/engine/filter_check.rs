@@ -1,12 +1,12 @@
 //! Finds the conditions of a filter that probably do not mean what the caller wants.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use workflow::definition::AttributeKind;
 use workflow::internal::{invalid_character, nearest_name, parse_rfc3339_ms, time_mistake};
 
 use super::EngineCore;
-use crate::api::query::ExecutionQuery;
+use crate::api::query::{ANY_ATTRIBUTE, Comparison, ExecutionQuery};
 use crate::error::Result;
 use crate::storage::search_index::SCHEDULE_ATTRIBUTE;
 
@@ -44,7 +44,7 @@ impl EngineCore {
         if let Some(contradiction) = contradiction(query) {
             return Ok(vec![contradiction]);
         }
-        if let Some(name) = &query.filter.workflow {
+        for name in query.named_workflows() {
             let names = self.selectable_workflows(query).await?;
             if !names.contains(name) {
                 return Ok(vec![format!("there is no workflow `{name}`{}", suggestion(name, &names))]);
@@ -57,7 +57,11 @@ impl EngineCore {
         let conditions = attribute_conditions(query);
         let declared = if conditions.is_empty() { None } else { self.declared_attributes(query).await? };
         let Some(declared) = declared else { return Ok(Vec::new()) };
-        Ok(conditions.iter().filter_map(|(key, operand)| mismatch(key, operand, &declared)).collect())
+        Ok(conditions
+            .iter()
+            .filter(|(key, _)| key != ANY_ATTRIBUTE)
+            .filter_map(|(key, operand)| mismatch(key, operand, &declared))
+            .collect())
     }
 
     async fn selectable_workflows(&self, query: &ExecutionQuery) -> Result<Vec<String>> {
@@ -67,20 +71,45 @@ impl EngineCore {
         }
     }
 
+    /// A message for each attribute of a filter that is mutable in any selected version. A deletion by such a filter
+    /// misses the executions that had the value earlier.
+    pub async fn mutable_conditions(&self, query: &ExecutionQuery) -> Result<Vec<String>> {
+        let conditions = attribute_conditions(query);
+        let names = Vec::from_iter(conditions.iter().filter_map(|(key, _)| key.split('.').next()));
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut mutable = BTreeSet::new();
+        for (workflow, version) in self.selected_versions(query).await? {
+            let definition = self.router()?.definitions.resolve(&workflow, Some(&version)).await?;
+            let is_named = |name: &&String| names.contains(&name.as_str()) || names.contains(&ANY_ATTRIBUTE);
+            mutable.extend(definition.extras.mutable_attributes.keys().filter(is_named).cloned());
+        }
+        let advice = "to delete a person's data, filter on a fixed attribute";
+        let message =
+            |name| format!("`{name}` is mutable, so this misses executions that had the value earlier; {advice}");
+        Ok(mutable.into_iter().map(message).collect())
+    }
+
+    /// The workflow and the version of each definition that a query can match.
+    async fn selected_versions(&self, query: &ExecutionQuery) -> Result<Vec<(String, String)>> {
+        let mut versions = Vec::new();
+        for name in self.selectable_workflows(query).await?.iter().filter(|name| query.accepts_workflow(name)) {
+            let names = self.router()?.definitions.version_names(name)?;
+            versions.extend(names.into_iter().map(|version| (name.clone(), version)));
+        }
+        Ok(versions)
+    }
+
     async fn declared_attributes(&self, query: &ExecutionQuery) -> Result<Option<Declared>> {
         let definitions = &self.router()?.definitions;
-        let mut names = self.selectable_workflows(query).await?;
-        names.retain(|name| query.filter.workflow.as_ref().is_none_or(|wanted| wanted == name));
-        let mut versions = Vec::new();
-        for name in &names {
-            versions.extend(definitions.version_names(name)?.into_iter().map(|version| (name, version)));
-        }
+        let versions = self.selected_versions(query).await?;
         if versions.len() > DEFINITIONS_MAX {
             return Ok(None);
         }
         let mut declared = Declared::new();
         for (name, version) in versions {
-            for (attribute, spec) in &definitions.resolve(name, Some(&version)).await?.attributes {
+            for (attribute, spec) in &definitions.resolve(&name, Some(&version)).await?.attributes {
                 declared.entry(attribute.clone()).or_default().push(spec.kind);
             }
         }
@@ -105,10 +134,14 @@ fn contradiction(query: &ExecutionQuery) -> Option<String> {
     })
 }
 
-/// Each `NAME` or `NAME.OPERATOR`, with its operand.
+/// Each `NAME` or `NAME.OPERATOR`, with its operand. A list gives a `NAME` for each of its values.
 fn attribute_conditions(query: &ExecutionQuery) -> Vec<(String, String)> {
     let equal = query.filter.attributes.clone().into_iter().filter(|(name, _)| name != SCHEDULE_ATTRIBUTE);
-    equal.chain(query.conditions.comparisons.iter().map(|comparison| comparison.to_pair())).collect()
+    let pairs = |comparison: &Comparison| match comparison.as_list() {
+        Some((name, values)) => values.into_iter().map(|value| (name.to_owned(), value)).collect(),
+        None => vec![comparison.to_pair()],
+    };
+    equal.chain(query.conditions.comparisons.iter().flat_map(pairs)).collect()
 }
 
 fn suggestion<'a>(written: &str, known: impl IntoIterator<Item = &'a String>) -> String {

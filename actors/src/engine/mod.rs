@@ -36,6 +36,7 @@ mod backups;
 mod batch_prediction;
 mod batch_rerun;
 pub(crate) mod batches;
+mod changes;
 pub(crate) mod clock;
 mod cluster;
 mod commands;

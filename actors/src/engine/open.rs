@@ -22,7 +22,7 @@ use crate::budget::Budgets;
 use crate::cluster::availability::Availability;
 use crate::cluster::{Cluster, PlacementOptions, bootstrap, health_monitor};
 use crate::consistency::{self, Checker, Replicas};
-use crate::context::{ClusterPause, CrashJournal, ProgressOptions, Services};
+use crate::context::{ClusterPause, CrashJournal, ProgressOptions, RetentionOptions, Services};
 use crate::definitions::Definitions;
 use crate::disk::DiskLevel;
 use crate::dispatch::{Dispatcher, DispatcherSettings};
@@ -60,8 +60,8 @@ pub struct EngineOptions {
     pub progress: ProgressOptions,
     /// Time between automatic erasures.
     pub erase_interval: Option<Duration>,
-    /// Retention waits until a run has no open item.
-    pub retains_open_items: bool,
+    /// The retention of open items and of the change feed.
+    pub retention: RetentionOptions,
     /// Records the executions that batches and deletions with children remove.
     pub audit: Option<Arc<dyn DeletionAudit>>,
 }
@@ -87,7 +87,7 @@ impl EngineCore {
         options: EngineOptions,
     ) -> Result<Self> {
         let EngineOptions { tracing, cache_bytes, data_dir, backup, placement, erase_interval, audit, .. } = options;
-        let shard_options = (options.progress, options.retains_open_items);
+        let shard_options = (options.progress, options.retention);
         let telemetry = Arc::new(Telemetry::new(node.instruments().clone(), tracing));
         let (identity, stale, pool) = (*node.identity(), node.stale(), node.blocking_pool());
         let health = ClusterHealth::new(identity.node, settings.disk_limits);
@@ -157,7 +157,7 @@ fn build_router(
     groups: bootstrap::Groups,
     telemetry: Arc<Telemetry>,
     journal: CrashJournal,
-    (progress, retains_open_items): (ProgressOptions, bool),
+    (progress, retention): (ProgressOptions, RetentionOptions),
     formats: &Formats,
     settings: &Settings,
 ) -> Result<(Arc<Router>, Arc<WorkerDirectory>, Services)> {
@@ -184,7 +184,7 @@ fn build_router(
         pause,
         counters: Arc::default(),
         progress,
-        retains_open_items,
+        retention,
     };
     let mut reads = routing::read_registry();
     queries::register(&mut reads);

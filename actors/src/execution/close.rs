@@ -6,7 +6,7 @@ use std::sync::Arc;
 use orbit_raft::internal::PartKind;
 use orbit_raft::{Part, Write};
 use orbit_wire::engine::message::Body;
-use orbit_wire::engine::{HeldRow, ReadyRow, RunRecord};
+use orbit_wire::engine::{HeldRow, ListRow, ReadyRow, RunRecord};
 use workflow::command::Token;
 use workflow::decide::Limits;
 use workflow::failpoint::{self, Failpoint};
@@ -15,12 +15,11 @@ use workflow::internal::working::{
 };
 use workflow::key::Key;
 use workflow::state::{RunStatus, Work};
-use workflow::value::{Payload, Value};
 
 use super::commit_batch::{CommitBatch, PendingDispatch};
 use super::loaded::{ExpectedPosition, LoadedRun, StoredState, list_row};
 use super::remove::{POINT_DELETES_MAX, delete_range};
-use super::{ExecutionActorState, function, outbox};
+use super::{ExecutionActorState, attributes, changes, function, outbox};
 use crate::api::Task;
 use crate::context::Context;
 use crate::dispatch::flow_control::{TASK_BYTES_MAX, task_bytes};
@@ -76,6 +75,7 @@ impl ExecutionActorState {
         let events = std::mem::take(&mut commit.events);
         writes.extend(self.mark_ledger(commit, &events)?);
         self.add_row_writes(commit, &events, &mut writes)?;
+        self.update_attributes(&events, &mut writes)?;
         writes.extend(self.record_write(&events)?);
         self.warn_of_long_history();
         let encoded = self.loaded.as_mut().map(|loaded| loaded.encode_events(events, &mut writes)).unwrap_or_default();
@@ -110,6 +110,7 @@ impl ExecutionActorState {
         };
         (record.deadline, record.is_held_by_deadline) = (notes.deadline, notes.is_held_by_deadline);
         record.retained_until_ms = notes.retained_until_ms;
+        record.attributes = notes.attributes.clone().unwrap_or(record.attributes);
         if is_changed {
             record.version = run.definition().version.to_string();
             record.definition_hash.clone_from(&run.definition().hash);
@@ -193,7 +194,9 @@ impl ExecutionActorState {
             loaded.stored_unfinished = loaded.unfinished;
         }
         let retention_ms = self.context.retention_ms;
-        list_writes(&id, loaded, events, writes);
+        let listed = list_row(&loaded.run);
+        changes::add(&self.context, commit, writes, || changes::of_commit(&self.context, loaded, &listed, events));
+        list_writes(&id, loaded, listed, events, writes);
         let state = loaded.run.state();
         // Write an expiry row even if the run was already finished before this commit: a redriven run may finish again
         // within one commit.
@@ -276,9 +279,8 @@ fn in_flight_row(events: &[Recorded], state: &RunState, seq: u64) -> HeldRow {
 }
 
 /// Updates the list and the search index.
-fn list_writes(id: &str, loaded: &mut LoadedRun, events: &[Recorded], writes: &mut Vec<Write>) {
+fn list_writes(id: &str, loaded: &mut LoadedRun, listed: ListRow, events: &[Recorded], writes: &mut Vec<Write>) {
     let place = ListPosition::new(loaded.run.state().head.first_created_at_ms, id);
-    let listed = list_row(&loaded.run);
     if loaded.list_row.as_ref() != Some(&listed) {
         let before = loaded.list_row.as_ref().map_or_else(BTreeSet::new, |listed| search_index::rows(listed, &place));
         search_index::move_rows(&before, &search_index::rows(&listed, &place), writes);
@@ -324,19 +326,12 @@ fn creation(events: &[Recorded]) -> Option<&WorkflowCreated> {
 }
 
 fn new_record(run: &Run, created: &WorkflowCreated) -> RunRecord {
-    let attributes = match created.attributes.is_empty() {
-        true => bytes::Bytes::new(),
-        false => {
-            let values = created.attributes.iter().map(|(name, value)| (name.as_str(), value.clone()));
-            Payload::from(Value::map(values)).as_str().to_owned().into()
-        }
-    };
     RunRecord {
         workflow: created.workflow.clone(),
         version: created.version.clone(),
         definition_hash: created.definition_hash.clone(),
         rules: created.rules,
-        attributes,
+        attributes: attributes::encode(&created.attributes),
         schedule_id: created.schedule_id.clone(),
         traceparent: created.traceparent.clone(),
         priority: created.priority.map(u32::from),

@@ -128,6 +128,8 @@ pub(crate) struct Effects {
     pub(crate) heartbeat_timeouts: Vec<(Token, u64)>,
     /// True if the commit marks a run as having changed items.
     pub(crate) marks_ledger: bool,
+    /// True if the commit adds to the change feed.
+    pub(crate) has_changes: bool,
     /// Slots with new outbox messages.
     pub(crate) outbox_slots: Vec<u16>,
     /// Executions started minus executions finished.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::commit_batch::Effects;
 use super::{ExecutionActorState, Input, Request, ShardMsg};
 use crate::context::FinalState;
+use crate::storage::activity;
 use crate::storage::index::Change;
 use crate::storage::read::{self, state::RunView};
 
@@ -48,6 +49,9 @@ impl ExecutionActorState {
         if effects.marks_ledger {
             self.context.ledger_marks.notify_one();
         }
+        if effects.has_changes {
+            self.context.feed.notify_waiters();
+        }
         if effects.needs_review {
             self.context.limits.needs_review.notify_one();
         }
@@ -58,8 +62,8 @@ impl ExecutionActorState {
             }
         }
         for measurements in effects.measurements {
-            if let Some((workflow, mut counts)) = measurements.activity() {
-                counts.cancelled *= u64::from(self.context.formats.current() >= crate::format::CANCEL_COUNTS);
+            if let Some((workflow, counts)) = measurements.activity() {
+                let counts = activity::storable(counts, self.context.formats.current());
                 self.context.activity.add(workflow, self.context.group.now_ms(), &counts);
             }
             self.context.telemetry.metrics.record(measurements);

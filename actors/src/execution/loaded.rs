@@ -55,6 +55,8 @@ pub(crate) struct RunNotes {
     pub(crate) is_held_by_deadline: bool,
     pub(crate) has_stable_keys: bool,
     pub(crate) retained_until_ms: Option<u64>,
+    /// The run's attributes, if this copy of it has updated them.
+    pub(crate) attributes: Option<bytes::Bytes>,
     /// True if the next commit must write the record.
     pub(crate) is_changed: bool,
 }
@@ -194,6 +196,7 @@ impl LoadedRun {
                 is_held_by_deadline: record.is_held_by_deadline,
                 has_stable_keys: record.has_stable_keys,
                 retained_until_ms: record.retained_until_ms,
+                attributes: None,
                 is_changed: false,
             },
             waiting_claims: 0,

@@ -29,6 +29,8 @@ use failed_commit::Obligation;
 use inbox::requested_cancel;
 use loaded::LoadedRun;
 
+mod attributes;
+mod changes;
 pub(crate) mod child;
 mod claims;
 mod close;

@@ -9,7 +9,7 @@ use orbit_raft::Write;
 use orbit_raft::disk::KeyRange;
 use orbit_raft::state_store::key;
 use orbit_raft::state_store::read::Reader;
-use orbit_wire::engine::{Retain, RunRecord};
+use orbit_wire::engine::{ChangeKind, Retain, RunRecord};
 use orbit_wire::store::{KeyRange as RangeOf, write};
 use workflow::internal::is_carrying_signals;
 
@@ -21,7 +21,7 @@ use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
 use crate::storage::read::attribute_rows;
 use crate::storage::search_index::{self, ListPosition};
-use crate::storage::{completions, ledger, problem_index, table};
+use crate::storage::{changes, completions, ledger, problem_index, table};
 
 /// Maximum rows of a range that are deleted one by one. A larger range uses a range delete. The threshold keeps log
 /// entries small without creating many range tombstones.
@@ -86,12 +86,16 @@ impl ExecutionActorState {
                 false
             }
         };
-        let writes = match what {
+        let mut writes = match what {
             Removal::Run { run, .. } if !is_all => {
                 [self.run_deletes(*run)?, self.tombstone_writes(Some(*run))?].concat()
             }
             _ => [self.all_deletes()?, self.tombstone_writes(None)?].concat(),
         };
+        if let Some(loaded) = self.loaded.as_ref().filter(|_| *what == Removal::Execution) {
+            let deletion = || vec![super::changes::of_run(ChangeKind::Deleted, &loaded.run, now_ms)];
+            super::changes::add(&self.context, commit, &mut writes, deletion);
+        }
         let expected = self.loaded.as_ref().map(|loaded| loaded.expected);
         commit.parts.extend(expected.map(|expected| self.part(newest, expected, Vec::new(), writes)));
         if is_all {
@@ -108,6 +112,7 @@ impl ExecutionActorState {
             table::run_states_of(&self.id, run),
             completions::of_run(&self.id, run),
             KeyRange::prefix(&ledger::mark_key(&self.id, run)),
+            KeyRange::prefix(&changes::reported_key(&self.id, run)),
         ];
         let mut writes = self.context.group.read(|reader| range_deletes(reader, &ranges))?;
         writes.push(table::delete(table::run(&self.id, run)));
@@ -118,8 +123,13 @@ impl ExecutionActorState {
         self.load_attributes()?;
         let id = &self.id;
         let Some(loaded) = &self.loaded else { return Ok(Vec::new()) };
-        let mut ranges =
-            vec![table::run_states(id), table::signals(id), completions::of_execution(id), ledger::marks_of(id)];
+        let mut ranges = vec![
+            table::run_states(id),
+            table::signals(id),
+            completions::of_execution(id),
+            ledger::marks_of(id),
+            changes::reported_of(id),
+        ];
         let mut writes = Vec::new();
         match loaded.expected {
             // The keys of a single short history follow from its position, so it need not be read.

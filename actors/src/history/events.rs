@@ -71,7 +71,7 @@ events! {
     }
     7 StepSkipped { 1 step, 2 reason }
     8 StepDispatched { 1 step, 2 attempt, 3 token, 4 worker_id, 5 worker_session, 6 deadline_ms }
-    9 StepSucceeded { 1 step, 2 attempt, 3 output, 4 reply_to }
+    9 StepSucceeded { 1 step, 2 attempt, 3 output, 4 reply_to, 5 attributes }
     10 StepAttemptFailed { 1 step, 2 attempt, 3 error, 4 unknown }
     11 StepAttemptUncertain { 1 step, 2 attempt, 3 reason }
     12 RetryScheduled { 1 step, 2 next_attempt, 3 delay_ms, 4 fire_at_ms }

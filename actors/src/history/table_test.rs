@@ -84,6 +84,7 @@ const NEWER: &[(&str, &str)] = &[
     (r#""type":"StepSucceeded","step":"a","attempt":1,"reply_to":"b""#, "0108014a080a01611001220162"),
     (r#""type":"StepAdded","step":"f.a@1","spec":{},"input":7"#, "010801aa020e0a05662e61403112027b7d1a0137"),
     (r#""type":"ItemCorrected","step":"a[1]","item":7"#, "010801b202090a04615b315d120137"),
+    (r#""type":"StepSucceeded","step":"a","attempt":1,"attributes":{"b":1}"#, "0108014a0e0a016110012a077b2262223a317d"),
     (r#""type":"SignalReturned","step":"f.a@1","signal_seq":7"#, "010801ba02090a05662e6140311007"),
 ];
 

@@ -7,10 +7,11 @@
 //! - `list`: lists and counts over all shards; `usage`: the totals of each workflow
 //! - `schedules`, `deliveries`: lists of schedules and of webhook deliveries; `correlation`: keyed signals
 //! - `limits`: the holders and waiters of limits; `queues`: backlog and workers per task
-//! - `undelivered`: the messages that a resume waits for
+//! - `undelivered`: the messages that a resume waits for; `changes`: the change feed
 
 use crate::routing::ReadRegistry;
 
+pub(crate) mod changes;
 mod correlation;
 mod deliveries;
 mod descendants;
@@ -29,6 +30,7 @@ pub(crate) mod workflow_query;
 
 /// Adds the reads of this layer.
 pub(crate) fn register(reads: &mut ReadRegistry) {
+    changes::register(reads);
     correlation::register(reads);
     deliveries::register(reads);
     descendants::register(reads);

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
 use orbit_raft::network::MESSAGE_BYTES_MAX;
 use orbit_raft::{Leadership, NodeId};
@@ -49,6 +50,9 @@ pub(crate) trait ScatterRead: Serialize + DeserializeOwned + Send + Sync + 'stat
 }
 
 type Handler = for<'a> fn(Bytes, &'a [LocalReplica]) -> BoxFuture<'a, Result<Bytes>>;
+
+/// A read on one node. It yields `None` if the node does not serve it.
+type LeaderRead<T> = BoxFuture<'static, Result<Option<T>>>;
 
 /// The reads that this node serves to its peers, by name.
 pub(crate) struct ReadRegistry(BTreeMap<&'static str, Handler>);
@@ -149,6 +153,21 @@ impl Router {
             let Some(shard) = pending.first() else { return Ok(outputs) };
             self.shard_at(*shard).await_retry(&mut until).await?;
         }
+    }
+
+    /// One try of a read on each node that leads shards. Leaders learn of a commit first. The outputs omit the shards
+    /// that have no leader, or whose leader does not serve them.
+    pub(crate) fn read_at_leaders<R: ScatterRead<Output: 'static>>(
+        self: &Arc<Self>,
+        read: &R,
+    ) -> Result<Vec<LeaderRead<R::Output>>> {
+        let mut led = BTreeMap::<NodeId, Vec<ShardId>>::new();
+        for shard in 0..self.shard_count() {
+            self.shard_at(shard).leader().into_iter().for_each(|leader| led.entry(leader).or_default().push(shard));
+        }
+        let arguments = encode(read)?;
+        let calls = led.iter().map(|(node, shards)| self.forward_read(*node, R::NAME, arguments.clone(), shards, None));
+        Ok(calls.map(|call| async { call.await?.map(|output| decode(&output)).transpose() }.boxed()).collect())
     }
 
     fn targets(self: &Arc<Self>, mut shards: Vec<ShardId>) -> Targets {

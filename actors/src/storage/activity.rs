@@ -13,11 +13,15 @@ use orbit_wire::engine::ActivityRow;
 use super::table;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
+use crate::format;
 
 const ACTIVITY: Table = table::table(26);
 const MINUTE_MS: u64 = 60_000;
 /// The leading bits of a duration that are kept.
 const DURATION_BITS: u32 = 4;
+/// Maximum error codes of a row. Workers choose codes freely, so further ones share a name.
+const CODES_MAX: usize = 20;
+const OTHER_CODES: &str = "OTHER";
 
 /// The time span of a chart.
 #[derive(Clone, Copy, Debug)]
@@ -81,10 +85,27 @@ pub(crate) fn add(sum: &mut ActivityRow, more: &ActivityRow) {
     sum.started += more.started;
     sum.failed += more.failed;
     sum.cancelled += more.cancelled;
+    sum.expected_failures += more.expected_failures;
+    for (code, count) in &more.failures_by_code {
+        let has_room = sum.failures_by_code.len() < CODES_MAX || sum.failures_by_code.contains_key(code);
+        *sum.failures_by_code.entry(if has_room { code.as_str() } else { OTHER_CODES }.to_owned()).or_default() +=
+            count;
+    }
     sum.failed_attempts += more.failed_attempts;
     for (duration_ms, count) in &more.durations {
         *sum.durations.entry(*duration_ms).or_default() += count;
     }
+}
+
+/// Drops the counts that a cluster format lacks.
+pub(crate) fn storable(mut row: ActivityRow, format: u32) -> ActivityRow {
+    if format < format::CANCEL_COUNTS {
+        row.cancelled = 0;
+    }
+    if format < format::BUSINESS_STATE {
+        row.failures_by_code.clear();
+    }
+    row
 }
 
 /// The new content of a slot. `None` if a later interval has taken it, unless that came from a clock that was ahead.

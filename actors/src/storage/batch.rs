@@ -65,7 +65,8 @@ pub struct BatchDetails {
 impl BatchDetails {
     pub(crate) fn new(id: &str, mut record: BatchRecord) -> Self {
         let mut workflows = std::mem::take(&mut record.workflows);
-        workflows.extend(record.filter.take().and_then(|filter| filter.workflow));
+        let filter = record.filter.take().unwrap_or_default();
+        workflows.extend(filter.workflow.into_iter().chain(filter.workflows));
         let version = match &record.action {
             Some(Action::Rerun(rerun)) => rerun.version.clone(),
             action => action.as_ref().and_then(migration).map(|migration| migration.version.clone()),
@@ -99,7 +100,11 @@ fn without_values(mut record: BatchRecord) -> BatchRecord {
         Some(Action::Redrive(redrive)) => (redrive.output, redrive.steps) = (None, Vec::new()),
         _ => {}
     }
-    let filter = record.filter.map(|filter| BatchFilter { workflow: filter.workflow, ..BatchFilter::default() });
+    let filter = record.filter.map(|filter| BatchFilter {
+        workflow: filter.workflow,
+        workflows: filter.workflows,
+        ..BatchFilter::default()
+    });
     BatchRecord { filter, filter_of_ids: None, cursor: None, ..record }
 }
 
@@ -284,6 +289,7 @@ pub(crate) fn stored_filter(query: &ExecutionQuery, created_at_ms: u64) -> Batch
         step,
         finished_since_ms,
         finished_until_ms,
+        workflows,
     } = query.conditions.clone();
     let filter = &query.filter;
     let until_ms = filter.until_ms.map_or(created_at_ms + 1, |until_ms| until_ms.min(created_at_ms + 1));
@@ -304,6 +310,7 @@ pub(crate) fn stored_filter(query: &ExecutionQuery, created_at_ms: u64) -> Batch
         step,
         finished_since_ms,
         finished_until_ms,
+        workflows,
     }
 }
 
@@ -314,7 +321,7 @@ pub(crate) fn query(stored: BatchFilter) -> Result<ExecutionQuery> {
     let status = status.as_deref().and_then(parse_status);
     let known = |name: String| ProblemFilter::named(&name).ok_or_else(|| of_storage(format!("unknown problem {name}")));
     let problem = problem.map(known).transpose()?;
-    let BatchFilter { comparisons, step, finished_since_ms, finished_until_ms, .. } = stored;
+    let BatchFilter { comparisons, step, finished_since_ms, finished_until_ms, workflows, .. } = stored;
     let comparisons =
         comparisons.iter().map(|(key, operand)| Comparison::parse(key, operand)).collect::<Result<_>>()?;
     let conditions = Conditions {
@@ -327,6 +334,7 @@ pub(crate) fn query(stored: BatchFilter) -> Result<ExecutionQuery> {
         step,
         finished_since_ms,
         finished_until_ms,
+        workflows,
     };
     let filter =
         ListExecutions { status, workflow, version, since_ms, until_ms, attention, attributes, ..Default::default() };

@@ -5,6 +5,7 @@
 //! - `payloads`: the large payloads of a run; `annotations`: its migrations and its origin
 //! - `search_index`, `problem_index`, `expiry`: the indexes for lists, problems and retention
 //! - `batch`: records of batch operations; `schedule`: schedules and their due index; `backup`: epochs and progress
+//! - `changes`: the change feed
 //! - `catalog`: named records that share a revision; `activity`: counts of each workflow over time
 //! - `limits`: limits; `permits`: their holders and waiters; `claims`: the permits of each task and execution
 //! - `webhooks`: webhooks and their deliveries; `placement`: where the replicas of each shard belong
@@ -25,6 +26,7 @@ pub(crate) mod awaited;
 pub(crate) mod backup;
 pub(crate) mod batch;
 pub(crate) mod catalog;
+pub(crate) mod changes;
 pub(crate) mod claims;
 pub(crate) mod clock;
 pub(crate) mod completions;

@@ -126,6 +126,11 @@ pub(crate) fn attention() -> Prefix {
     ordered(SEARCH, &[ATTENTION])
 }
 
+/// The rows of all attributes.
+pub(crate) fn attributes() -> KeyRange {
+    KeyRange::prefix(&ordered(SEARCH, &[ATTRIBUTE]))
+}
+
 /// The key prefix of all executions whose attribute `name` equals `value`. `None` if the value's type is not indexed.
 pub(crate) fn attribute(name: &str, value: &Value) -> Option<Prefix> {
     let (kind, text) = match value {

@@ -18,6 +18,7 @@ use super::signals::SignalMetrics;
 use super::step_name;
 use crate::id::ShardId;
 use crate::storage::activity::rounded_ms;
+use crate::storage::read::state::failure_code;
 
 /// Histogram buckets for steps and runs, in seconds: 5 ms to a week.
 pub(super) const DURATION_BUCKETS: &[f64] =
@@ -30,6 +31,7 @@ const NAMES_MAX: usize = 1_000;
 #[derive(Debug)]
 pub(crate) struct Metrics {
     started: Counter<u64>,
+    expected_failures: Counter<u64>,
     run_duration: Histogram<f64>,
     step_duration: Histogram<f64>,
     results: Counter<u64>,
@@ -56,6 +58,7 @@ pub(crate) struct Measurements {
 enum Measurement {
     Started,
     RunEnded { status: &'static str, ms: u64 },
+    RunFailed { code: String, is_expected: bool },
     StepEnded { step: String, status: &'static str, ms: u64 },
     Result { step: String, error_code: Option<String> },
     Retry { step: String },
@@ -79,6 +82,11 @@ impl Measurements {
         });
         let counted: HashSet<&str> = failed_by_operator.map(|key| &**key).collect();
         events.iter().filter(is_new).for_each(|recorded| measurements.add(run.state(), recorded, &counted));
+        let expected = &run.definition().extras.expected_failures;
+        let codes = events.iter().filter_map(|recorded| failure_code(&recorded.event));
+        let failures =
+            codes.map(|code| Measurement::RunFailed { code: code.to_owned(), is_expected: expected.contains(code) });
+        measurements.values.extend(failures);
         measurements
     }
 
@@ -91,7 +99,11 @@ impl Measurements {
                 Measurement::RunEnded { status: "completed", ms } => {
                     *row.durations.entry(rounded_ms(*ms)).or_default() += 1
                 }
-                Measurement::RunEnded { status: "failed" | "timed_out", .. } => row.failed += 1,
+                Measurement::RunFailed { code, is_expected } => {
+                    row.failed += 1;
+                    row.expected_failures += u64::from(*is_expected);
+                    *row.failures_by_code.entry(code.clone()).or_default() += 1;
+                }
                 Measurement::RunEnded { status: "cancelled", .. } => row.cancelled += 1,
                 Measurement::Result { error_code: Some(_), .. } => row.failed_attempts += 1,
                 _ => {}
@@ -166,6 +178,7 @@ impl Metrics {
         let duration = |name, help| seconds(meter, name, help, DURATION_BUCKETS);
         Self {
             started: counter("orbit.executions.started", "Executions started."),
+            expected_failures: counter("orbit.workflow.expected_failures", "Runs that failed with an expected code."),
             run_duration: duration("orbit.workflow.duration", "Duration of finished runs."),
             step_duration: duration("orbit.step.duration", "Duration of finished steps, including all attempts."),
             results: counter("orbit.step.results", "Results of steps and their attempts, by error code or OK."),
@@ -190,6 +203,8 @@ impl Metrics {
                 Measurement::RunEnded { status, ms } => {
                     self.run_duration.record(to_seconds(ms), &[KeyValue::new("status", status), workflow()]);
                 }
+                Measurement::RunFailed { is_expected: true, .. } => self.expected_failures.add(1, &[workflow()]),
+                Measurement::RunFailed { .. } => {}
                 Measurement::StepEnded { step, status, ms } => {
                     let labels = [KeyValue::new("status", status), named("step", step), workflow()];
                     self.step_duration.record(to_seconds(ms), &labels);

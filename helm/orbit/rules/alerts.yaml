@@ -206,7 +206,10 @@ groups:
 
       - alert: OrbitWorkflowFailing
         expr: |
-          sum by (job, workflow) (rate(orbit_workflow_duration_seconds_count{status=~"failed|timed_out"}[10m]))
+          sum by (job, workflow) (
+            rate(orbit_workflow_duration_seconds_count{status=~"failed|timed_out"}[10m])
+            or -rate(orbit_workflow_expected_failures_total[10m])
+          )
           / sum by (job, workflow) (rate(orbit_workflow_duration_seconds_count[10m])) > 0.1
         for: 15m
         labels: {severity: warning}

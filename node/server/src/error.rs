@@ -106,6 +106,8 @@ codes! {
     ClusterFormat "CLUSTER_FORMAT" 409 FailedPrecondition;
     /// A node started from an old copy of its data, or two processes run from copies of the same data.
     StaleData "STALE_DATA" 409 FailedPrecondition;
+    /// The change feed no longer has all changes after this cursor.
+    CursorExpired "CURSOR_EXPIRED" 410 OutOfRange "`reason`: `RETENTION` or `OTHER_CLUSTER`";
     /// A payload or the request exceeds a size limit.
     PayloadTooLarge "PAYLOAD_TOO_LARGE" 413 OutOfRange;
     /// The content type is wrong for this route, or the body is compressed.

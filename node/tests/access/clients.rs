@@ -210,3 +210,19 @@ fn pins_charts_and_bulk_recovery_stay_within_the_clients_scope() {
         }
     }
 }
+
+#[test]
+fn change_feed_and_lists_of_workflows_stay_within_the_clients_scope() {
+    let node = with_executions();
+    for (workflows, expected) in [(json!([]), 6), (json!(["*"]), 6), (json!(["bank"]), 0)] {
+        let request = json!({"start": "oldest", "workflows": workflows, "statuses": ["running"]});
+        let page = call(&node, "limited", "POST /v1/changes:read", request);
+        assert!(!page.text().contains(r#""bank""#), "{}", page.text());
+        assert_eq!(page.json()["changes"].as_array().unwrap().len(), expected);
+    }
+    assert_eq!(get(&node, "shop", "/v1/executions:count?workflows=bank,shop-a").json()["count"], 3);
+    for (workflows, status) in [("shop-a,bank", 403), ("shop-a,shop-b", 202)] {
+        let batch = json!({"action": "pause", "filter": {"workflows": workflows}});
+        assert_eq!(call(&node, "shop", "POST /v1/executions:batch", batch).status, status, "{workflows}");
+    }
+}

@@ -18,6 +18,8 @@ pub(super) async fn read_all(fixture: &mut Fixture) {
     ] {
         assert_eq!(fixture.get(path, target).await.status, 200, "{target}");
     }
+    let request = Some(json!({"start": "oldest"}));
+    assert_eq!(fixture.ask("POST", "/v1/changes:read", "/v1/changes:read", request).await.status, 200);
     let expression = Some(json!({"expression": "steps.s.output"}));
     let answer = fixture.ask("POST", "/v1/executions/{id}/evaluate", "/v1/executions/s-2/evaluate", expression).await;
     assert_eq!(answer.json(), json!({"value": "now"}));

@@ -1,11 +1,14 @@
 //! The effect of each request field, and the meaning of each response field, that no other test covers.
 
 mod activity;
+mod attributes;
 mod batches;
 mod bounds;
 mod bulk_recovery;
+mod changes;
 mod cluster;
 mod consent;
+mod expected_failures;
 mod export;
 mod filters;
 mod ledger;

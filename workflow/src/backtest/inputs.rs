@@ -167,7 +167,7 @@ impl<'a> Simulation<'a> {
         match contract
             .map_or(Ok(output.clone()), |contract| contract.with_rules(self.recording.created.rules).accept(output))
         {
-            Ok(output) => self.emit(StepSucceeded { step, attempt, output: Some(output), reply_to: None }.into()),
+            Ok(output) => self.emit(StepSucceeded::new(step, attempt, Some(output)).into()),
             Err(faults) => {
                 let error = violation("OUTPUT_CONTRACT_VIOLATION", "the output", &faults);
                 self.emit(StepAttemptFailed { step, attempt, error, unknown: true }.into());

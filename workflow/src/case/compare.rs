@@ -1,5 +1,7 @@
 //! Compares the results of a case with its expectations.
 
+use std::collections::BTreeMap;
+
 use super::duration;
 use super::file::{Case, Expect};
 use super::report::{Difference, Report, TimelineEvent};
@@ -8,6 +10,7 @@ use super::simulated_run::SimulatedRun;
 use super::waiting::waiting_for;
 use super::world::World;
 use super::{built_in, invariant, ledger};
+use crate::attributes::evolve_attributes;
 use crate::event::working::{Event, Recorded};
 use crate::state::RunStatus;
 use crate::value::{Payload, Value};
@@ -143,7 +146,23 @@ fn compare_history(expect: &Expect, simulated: &SimulatedRun, differences: &mut 
         let actual = format!("{:?}", simulated.first_batches.as_deref().unwrap_or_default());
         differences.push(Difference::new("first_batches", format!("{expected:?}"), actual));
     }
+    compare_attributes(expect, &simulated.history, differences);
     compare_events(expect, &simulated.history, differences);
+}
+
+fn compare_attributes(expect: &Expect, history: &[Recorded], differences: &mut Vec<Difference>) {
+    let mut attributes = BTreeMap::new();
+    history.iter().for_each(|recorded| evolve_attributes(&mut attributes, &recorded.event));
+    for (name, expected) in &expect.attributes {
+        let actual = attributes.remove(name).unwrap_or_default();
+        if actual != *expected {
+            differences.push(Difference::new(
+                format!("attribute {name}"),
+                display_value(expected),
+                display_value(&actual),
+            ));
+        }
+    }
 }
 
 fn compare_events(expect: &Expect, history: &[Recorded], differences: &mut Vec<Difference>) {

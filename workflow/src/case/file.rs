@@ -174,6 +174,9 @@ pub(super) struct Expect {
     pub(super) output: Option<Value>,
     #[serde(default)]
     pub(super) error: Option<String>,
+    /// The final values of some attributes. Null stands for one that is not set.
+    #[serde(default)]
+    pub(super) attributes: BTreeMap<String, Value>,
     /// Event lines that must appear, in this order.
     #[serde(default)]
     pub(super) includes: Vec<String>,
@@ -213,7 +216,8 @@ impl Expect {
     /// True if any expectation needs an execution to exist.
     pub(super) fn is_about_an_execution(&self) -> bool {
         let Self { status, output, error, events_like, first_batches, events, runs, ends_by, not_before, .. } = self;
-        let ends = status.is_some() || output.is_some() || error.is_some() || runs.is_some();
+        let ends =
+            status.is_some() || output.is_some() || error.is_some() || runs.is_some() || !self.attributes.is_empty();
         let times = ends_by.is_some() || not_before.is_some();
         ends || times || events.is_some() || first_batches.is_some() || !events_like.is_empty()
     }

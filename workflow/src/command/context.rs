@@ -59,7 +59,7 @@ impl CommandContext<'_> {
 
     /// Records the success of a task, child or signal.
     pub(super) fn succeed(&mut self, step: Key, attempt: u32, output: Payload) {
-        self.emit(StepSucceeded { step, attempt, output: Some(output), reply_to: None });
+        self.emit(StepSucceeded::new(step, attempt, Some(output)));
     }
 
     fn facts_and_queue(&mut self) -> (Facts<'_>, &mut WorkQueue, Option<&NextDefinition>) {

@@ -164,6 +164,9 @@ impl<'a> Update<'a> {
         if spec.kind == AddedKind::ContinueAsNew {
             self.check_continuation(scope, added.input.clone().unwrap_or_default())?;
         }
+        if spec.kind == AddedKind::Attributes {
+            self.facts.extras.check_update(&added.input.clone().unwrap_or_default())?;
+        }
         if spec.kind == AddedKind::Reply {
             self.check_reply(step, &spec.target)?;
         }
@@ -293,9 +296,7 @@ impl<'a> Update<'a> {
             return Ok(Some(self.restart()));
         }
         require(self.has_pending_step(), || "the code waits, but no step is open".into())?;
-        Ok(Some(
-            StepSucceeded { step: self.activation.clone(), attempt: self.attempt, output: None, reply_to: None }.into(),
-        ))
+        Ok(Some(StepSucceeded::new(self.activation.clone(), self.attempt, None).into()))
     }
 
     /// True if some step will get a result without the code.

@@ -125,7 +125,7 @@ pub fn restore_digits(result: Payload, input: &Payload) -> Result<Payload, Strin
     Digits::find(&results, &sources, Strings::Parsed).restore(&results[0])
 }
 
-fn typed(kind: AttributeKind, value: Value, rules: u32) -> Result<Value, String> {
+pub(crate) fn typed(kind: AttributeKind, value: Value, rules: u32) -> Result<Value, String> {
     let fits = match (kind, &value) {
         (_, Value::Null) => true,
         (AttributeKind::String, value) => value.as_str().is_some(),

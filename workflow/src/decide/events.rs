@@ -21,7 +21,7 @@ pub(super) fn closing_failed(key: &str, error: TaskError) -> Event {
 }
 
 pub(super) fn succeeded(key: &str, attempt: u32, output: Option<Payload>) -> Event {
-    StepSucceeded { step: Key::from(key), attempt: attempt.max(1), output, reply_to: None }.into()
+    StepSucceeded::new(Key::from(key), attempt.max(1), output).into()
 }
 
 pub(super) fn opened(key: &str, attempt: u32) -> Event {

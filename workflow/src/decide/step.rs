@@ -5,9 +5,10 @@ use super::events::{closing_failed, closing_unsuccessfully, closing_with_output,
 use super::position::Node;
 use super::{Corrections, Walk, WalkResult, next};
 use crate::definition::{Deadline, DurationSpec, Kind, OnExpiry, Step};
-use crate::event::working::{Event, StepSkipped};
+use crate::event::working::{Event, StepSkipped, StepSucceeded};
 use crate::event::{CloseReason, SkipReason, TaskError};
 use crate::expression::Template;
+use crate::function::spec::AddedKind;
 use crate::input_mistakes::seconds_mistake;
 use crate::key::{self, DEADLINE, Key, ROOT};
 use crate::state::{Status, Unit};
@@ -199,6 +200,10 @@ impl Walk<'_> {
         if self.rules >= 3 && self.tables.compiled_step(key).is_some_and(|it| it.spec.is_skipped()) {
             return next(StepSkipped { step: key.clone(), reason: SkipReason::When });
         }
+        if let Some(update) = self.attribute_update(key) {
+            let attributes = Some(or_fail!(self, key, update));
+            return next(StepSucceeded { attributes, ..StepSucceeded::new(key.clone(), 1, Some(Payload::null())) });
+        }
         if let Some(value) = self.added_value(key) {
             return next(succeeded(key, 1, Some(value)));
         }
@@ -216,6 +221,20 @@ impl Walk<'_> {
             Kind::Steps(_) => self.block_step(key, step),
             Kind::ContinueAsNew { input } => self.continue_as_new(key, input),
         }
+    }
+
+    /// The checked update of a step that sets attributes.
+    fn attribute_update(&self, key: &Key) -> Option<Result<Payload, TaskError>> {
+        if self.extras.mutable_attributes.is_empty() {
+            return None;
+        }
+        let update = match self.tables.added_kind(key) {
+            Some(kind) => Ok(self.added_value(key).filter(|_| kind == AddedKind::Attributes)?),
+            None => self.payload(self.lookup(key)?.extras.attribute_update.as_ref()?, &self.scope(key)),
+        };
+        Some(
+            update.and_then(|update| self.extras.check_update(&update).map(|()| update).map_err(TaskError::expression)),
+        )
     }
 
     fn fail_step(

@@ -1,11 +1,11 @@
 //! Document fields that were added after [`Definition`] was released. A released struct cannot gain fields, so they are
 //! kept in a companion struct.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Deref;
 use std::sync::Arc;
 
-use super::{Definition, Step};
+use super::{AttributeKind, Definition, Step};
 use crate::contract::Contract;
 use crate::definition::function::{FunctionCall, FunctionContract};
 use crate::expression::{Expression, Template};
@@ -41,6 +41,10 @@ pub struct DefinitionExtras {
     pub has_replies: bool,
     /// A feature of a schema that releases before 0.9.0 refuse.
     pub newer_schema_feature: Option<&'static str>,
+    /// The attributes that steps may set, with their types.
+    pub mutable_attributes: BTreeMap<String, AttributeKind>,
+    /// The error codes with which a run can fail without being a problem.
+    pub expected_failures: BTreeSet<String>,
     /// The declared durable functions, by name.
     pub functions: BTreeMap<String, FunctionContract>,
     /// The template of the top-level `priority`.
@@ -58,6 +62,8 @@ pub(crate) struct StepExtras {
     pub correlation_key: Option<Template>,
     /// The `await` whose signal gets the output as its reply: its id, or its key if a function has added it.
     pub reply_to: Option<String>,
+    /// The template of `set_attributes`. The released kind of such a step is a `compute` of null.
+    pub attribute_update: Option<Template>,
     /// The function that adds the steps of this block.
     pub function: Option<FunctionCall>,
     /// True if the step has an `on_failure` of its own.
@@ -126,7 +132,7 @@ impl LoadedDefinition {
         }
         let mut add = |expression: &Expression| footprint.include(&Footprint::of_expression(expression));
         self.definition.each_expression(&mut add);
-        let keys = self.extras.steps.iter().flat_map(|step| &step.correlation_key);
+        let keys = self.extras.steps.iter().flat_map(|step| step.correlation_key.iter().chain(&step.attribute_update));
         let inputs = self.extras.steps.iter().flat_map(|step| &step.function).map(|call| &call.input);
         let templates = keys.chain(inputs).chain(&self.extras.priority).chain(&self.extras.fairness_key);
         templates.flat_map(Template::expressions).for_each(|(_, expression)| add(expression));

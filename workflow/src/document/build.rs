@@ -12,11 +12,12 @@ use std::sync::Arc;
 use serde_json::{Map, Value as Json};
 
 use super::hash::definition_hash;
+use crate::attributes::kind_named;
 use crate::collect::CollectTree;
 use crate::contract::{Contract, Formats};
 use crate::definition::extras::{DefinitionExtras, LoadedDefinition};
 use crate::definition::function::{ACTIVATION_SUFFIX, FunctionContract};
-use crate::definition::{Attribute, AttributeKind, Block, Definition, Handlers, Kind, Step, StepIndex, TaskContract};
+use crate::definition::{Attribute, Block, Definition, Handlers, Kind, Step, StepIndex, TaskContract};
 use crate::expression::Expression;
 use parts::{expression, failure_rules, for_each, repeat, retry, template, text, version};
 
@@ -254,18 +255,10 @@ fn named<T>(node: Option<&Json>, read: impl Fn(&Map<String, Json>) -> Result<T>)
 }
 
 fn attribute(node: &Map<String, Json>) -> Result<Attribute> {
-    let kind = match node.get("type").and_then(Json::as_str) {
-        Some("string") => AttributeKind::String,
-        Some("integer") => AttributeKind::Integer,
-        Some("number") => AttributeKind::Number,
-        Some("boolean") => AttributeKind::Boolean,
-        Some("time") => AttributeKind::Time,
-        _ => return wrong("an unknown type"),
+    let Some(kind) = node.get("type").and_then(Json::as_str).and_then(kind_named) else {
+        return wrong("an unknown type");
     };
-    match expression(node, "value")? {
-        Some(value) => Ok(Attribute { kind, value }),
-        None => wrong("`value` is missing"),
-    }
+    Ok(Attribute { kind, value: expression(node, "value")?.map_or_else(parts::null, Ok)? })
 }
 
 fn task_contract(node: &Map<String, Json>, formats: Formats) -> Result<TaskContract> {

@@ -3,6 +3,7 @@
 //! Rules tolerate invalid input: each silently skips the faults that another rule reports.
 
 pub(super) mod advice;
+mod attributes;
 pub(super) mod compensations;
 pub(super) mod contracts;
 pub(super) mod correlation;
@@ -118,6 +119,7 @@ pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Che
     }
     ids::check(&outline, report);
     kinds::check(&outline, report);
+    attributes::check(&outline, report);
     failures::check(&outline, report);
     next_version::check(&outline, report);
     compensations::check(&outline, report);

@@ -163,6 +163,7 @@ pub(super) const DOCUMENT: Shape = Shape::Object(&[
     may("output", Shape::Schema),
     may("check_formats", Shape::Boolean),
     may("attributes", Shape::Named(Form::Id, &Shape::Object(ATTRIBUTE))),
+    may("expected_failures", Shape::List(&Shape::Name(Form::Code))),
     may("priority", Shape::Priority),
     may("fairness_key", Shape::FairnessKey),
     may("cancel_grace", FIXED),
@@ -184,7 +185,8 @@ pub(super) const DOCUMENT: Shape = Shape::Object(&[
 const ATTRIBUTE: &[Field] = &[
     // The first entry of a `Choice` is its default value. `type` has no default, so that entry is empty.
     must("type", Shape::Choice(&["", "string", "integer", "number", "boolean", "time"])),
-    must("value", Shape::Expression),
+    may("value", Shape::Expression),
+    may("mutable", Shape::Boolean),
 ];
 
 const TASK_CONTRACT: &[Field] =
@@ -227,6 +229,7 @@ pub(super) const STEP: &[Field] = &[
     may("fail", Shape::Object(FAIL)),
     may("continue_as_new", Shape::Object(&[must("input", Shape::Template), may("version", Shape::VersionOrLatest)])),
     may("function", Shape::Name(Form::Task)),
+    may("set_attributes", Shape::Named(Form::Id, &Shape::Template)),
     may("reply_to", Shape::Name(Form::Id)),
     may("when", Shape::Expression),
     may("after", Shape::List(&Shape::Name(Form::Id))),

@@ -112,8 +112,10 @@ fn value(node: &Marked, field: &Field) -> Option<Json> {
     match (field.name, &node.tree) {
         ("result" | "priority" | "fairness_key", Tree::Null) => return None,
         ("as", Tree::Text(name)) if name == "item" => return None,
-        ("always" | "check_formats" | "retain_open_items" | "stable_keys", Tree::Boolean(false)) => return None,
-        ("after" | "non_retryable", Tree::List(items)) if items.is_empty() => return None,
+        ("always" | "check_formats" | "mutable" | "retain_open_items" | "stable_keys", Tree::Boolean(false)) => {
+            return None;
+        }
+        ("after" | "expected_failures" | "non_retryable", Tree::List(items)) if items.is_empty() => return None,
         _ => {}
     }
     shaped(node, &field.shape)

@@ -61,10 +61,11 @@ pub(super) enum Kind {
     Fail,
     ContinueAsNew,
     Function,
+    SetAttributes,
 }
 
 impl Kind {
-    pub(super) const ALL: [Kind; 11] = [
+    pub(super) const ALL: [Kind; 12] = [
         Kind::Task,
         Kind::Workflow,
         Kind::Await,
@@ -76,6 +77,7 @@ impl Kind {
         Kind::Fail,
         Kind::ContinueAsNew,
         Kind::Function,
+        Kind::SetAttributes,
     ];
 
     /// The name of the field whose presence gives a step this kind.
@@ -92,6 +94,7 @@ impl Kind {
             Kind::Fail => "fail",
             Kind::ContinueAsNew => "continue_as_new",
             Kind::Function => "function",
+            Kind::SetAttributes => "set_attributes",
         }
     }
 

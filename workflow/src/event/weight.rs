@@ -13,7 +13,7 @@ impl Event {
             Self::StepAdded(e) => e.spec.len() + e.input.as_ref().map_or(0, Payload::len),
             Self::ItemCorrected(e) => e.item.as_ref().map_or(0, Payload::len),
             Self::StepScheduled(e) => e.input.as_ref().map_or(0, Payload::len),
-            Self::StepSucceeded(e) => e.output.as_ref().map_or(0, Payload::len),
+            Self::StepSucceeded(e) => e.output.iter().chain(&e.attributes).map(Payload::len).sum(),
             Self::StepClosing(e) => e.output.as_ref().map_or(0, Payload::len),
             Self::SignalReceived(e) => e.payload.len(),
             Self::CompensationStarted(e) => e.steps.iter().map(|key| key.len()).sum(),

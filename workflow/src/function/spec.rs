@@ -38,6 +38,7 @@ pub(crate) enum AddedKind {
     SleepUntil,
     Value,
     Publish,
+    Attributes,
     Reply,
     ContinueAsNew,
     Scope,
@@ -54,9 +55,9 @@ impl AddedKind {
         matches!(self, Self::Task | Self::Inline | Self::Workflow | Self::Signal)
     }
 
-    /// True if the step succeeds at once, with its input as its output.
+    /// True if the step succeeds at once, and only records its input.
     pub(crate) fn is_value(self) -> bool {
-        matches!(self, Self::Value | Self::Publish | Self::Reply | Self::ContinueAsNew)
+        matches!(self, Self::Value | Self::Publish | Self::Attributes | Self::Reply | Self::ContinueAsNew)
     }
 }
 
@@ -284,9 +285,12 @@ impl StepSpec {
             AddedKind::SleepUntil => Kind::SleepUntil(Template::literal(Value::from(ms))),
             AddedKind::Scope | AddedKind::Race | AddedKind::Repeat => Kind::Steps(Block::default()),
             // A value succeeds before its kind is looked at.
-            AddedKind::Sleep | AddedKind::Value | AddedKind::Publish | AddedKind::Reply | AddedKind::ContinueAsNew => {
-                Kind::Sleep(DurationSpec::Fixed(ms))
-            }
+            AddedKind::Sleep
+            | AddedKind::Value
+            | AddedKind::Publish
+            | AddedKind::Attributes
+            | AddedKind::Reply
+            | AddedKind::ContinueAsNew => Kind::Sleep(DurationSpec::Fixed(ms)),
         }
     }
 

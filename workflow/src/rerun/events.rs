@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, HashSet};
 use super::function::is_in_effect;
 use super::{Extent, KeptUnit};
 use crate::command::BATCH_BYTES_MAX;
+use crate::definition::Kind;
+use crate::definition::extras::DefinitionExtras;
 use crate::event::working::{
     CompensationCompleted, CompensationStarted, Event, StepAdded, StepAttemptFailed, StepCancelled, StepFailed,
     StepFanOut, StepOpened, StepScheduled, StepSkipped, StepSucceeded, WorkflowRedriven,
@@ -17,7 +19,7 @@ use crate::state::run_state::RunState;
 use crate::state::{Execution, FanOut, Status};
 use crate::value::Payload;
 
-pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>]) -> Vec<Event> {
+pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>], new: &DefinitionExtras) -> Vec<Event> {
     let mut ordered: Vec<(Seq, Event)> = Vec::new();
     for kept in units {
         let (step, unit) = (new_key(&kept.source), kept.unit);
@@ -36,7 +38,7 @@ pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>]) -> Vec<Event> {
         if kept.extent == Extent::Abandoned && !matches!(unit.status, Status::Succeeded | Status::Failed) {
             ordered.push((done, StepCancelled { step }.into()));
         } else if kept.extent != Extent::Partial {
-            ordered.extend(outcome(step, kept).into_iter().map(|event| (done, event)));
+            ordered.extend(outcome(step, kept, attributes(origin, kept, new)).into_iter().map(|event| (done, event)));
         }
     }
     ordered.extend(releases(origin, units));
@@ -99,8 +101,7 @@ fn releases(origin: &Execution, units: &[KeptUnit<'_>]) -> Vec<(Seq, Event)> {
             .push((seq, CompensationStarted { step: step.clone(), reason, steps: steps.clone(), more: false }.into()));
         for undone in steps {
             let step = format!("{COMPENSATE}{undone}").into();
-            events
-                .push((seq, StepSucceeded { step, attempt: 1, output: Some(Payload::null()), reply_to: None }.into()));
+            events.push((seq, StepSucceeded::new(step, 1, Some(Payload::null())).into()));
         }
         events.push((seq, CompensationCompleted { step }.into()));
     }
@@ -131,7 +132,14 @@ fn items(origin: &Execution, kept: &KeptUnit<'_>, fan_out: &FanOut) -> Vec<Event
     events
 }
 
-fn outcome(step: Key, kept: &KeptUnit<'_>) -> Vec<Event> {
+/// The attributes that a kept step has set, as far as the new version accepts them.
+fn attributes(origin: &RunState, kept: &KeptUnit<'_>, new: &DefinitionExtras) -> Option<Payload> {
+    let may_set = matches!(kept.step.kind, Kind::Compute(_))
+        || origin.tables.added_kind(&kept.source) == Some(AddedKind::Attributes);
+    kept.unit.input.as_ref().filter(|_| may_set).map(|update| new.accepted_update(update))
+}
+
+fn outcome(step: Key, kept: &KeptUnit<'_>, attributes: Option<Payload>) -> Vec<Event> {
     let unit = kept.unit;
     let mut events: Vec<Event> = unit.idempotency_key.iter().map(|key| idempotency_key(&step, key).into()).collect();
     match (unit.status, unit.error.clone()) {
@@ -143,7 +151,7 @@ fn outcome(step: Key, kept: &KeptUnit<'_>) -> Vec<Event> {
             }
             events.push(StepFailed { step, error, handled: unit.handled }.into());
         }
-        _ => events.push(StepSucceeded { step, attempt: 1, output: kept.output.clone(), reply_to: None }.into()),
+        _ => events.push(StepSucceeded { attributes, ..StepSucceeded::new(step, 1, kept.output.clone()) }.into()),
     }
     events
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::references::Writer;
 use super::{Execution, InputRow, RowError, Table};
+use crate::attributes::attribute_update;
 use crate::event::Seq;
 use crate::event::working::{Event, Recorded};
 use crate::key::Key;
@@ -109,6 +110,10 @@ impl RunState {
         self.evolve_functions(recorded);
         if matches!(&recorded.event, Event::WorkflowRedriven(event) if event.input.is_some()) {
             self.tables.corrections.insert(CORRECTED_INPUT.into(), recorded.seq);
+        }
+        // The update of attributes is the input of its step, where a rerun finds it.
+        if let Some((update, step)) = attribute_update(&recorded.event).zip(recorded.event.step()) {
+            self.base.with_unit(step, |unit| unit.input = Some(update.clone()));
         }
     }
 

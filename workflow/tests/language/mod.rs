@@ -1,6 +1,7 @@
 //! Tests of the language reference: documents, expressions, scheduling, keys, events, error codes and test cases
 //! (L1–L3, L11–L13, L15). `tests/language-index.md` maps the rules to the tests.
 
+mod attributes;
 mod default_on_failure;
 mod dispatch_order;
 mod durations_and_names;

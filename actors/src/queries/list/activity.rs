@@ -42,6 +42,8 @@ impl Router {
                 failed_attempts: sum.failed_attempts,
                 duration_p50_ms: activity::percentile_ms(&sum, 50),
                 duration_p95_ms: activity::percentile_ms(&sum, 95),
+                expected_failures: sum.expected_failures,
+                failures_by_code: sum.failures_by_code,
             }
         };
         let intervals = starts_ms.into_iter().map(interval).collect();

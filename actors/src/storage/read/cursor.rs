@@ -32,12 +32,14 @@ fn digest(query: &ExecutionQuery) -> u64 {
         step,
         finished_since_ms,
         finished_until_ms,
+        workflows,
     } = &query.conditions;
     let pairs: Vec<_> = comparisons.iter().map(Comparison::to_pair).collect();
     let text =
         if query.conditions.has_newer() { format!("{text} {pairs:?} {step:?} {finished_since_ms:?}") } else { text };
     let text = if *without_attention { format!("{text} without_attention") } else { text };
     let text = finished_until_ms.map_or(text.clone(), |ms| format!("{text} finished_until {ms}"));
+    let text = if workflows.is_empty() { text } else { format!("{text} workflows {workflows:?}") };
     let problem = problem.map(ProblemFilter::name);
     xxh3_64(format!("{text} {problem:?} {error_code:?} {parent:?} {id_prefix:?} {}", query.oldest_first).as_bytes())
 }

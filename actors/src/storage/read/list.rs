@@ -21,9 +21,9 @@ pub(super) fn find(
     after: Option<&ListPosition>,
     rows_max: usize,
 ) -> Result<SearchResult> {
-    let Some(scope) = &query.workflows else { return search::find(reader, query, after, rows_max) };
-    let names: Vec<_> =
-        scope.iter().filter(|name| query.filter.workflow.as_ref().is_none_or(|wanted| wanted == *name)).collect();
+    let listed = Some(&query.conditions.workflows).filter(|names| !names.is_empty());
+    let Some(names) = listed.or(query.workflows.as_ref()) else { return search::find(reader, query, after, rows_max) };
+    let names: Vec<_> = names.iter().filter(|name| query.accepts_workflow(name)).collect();
     let rows_max = (rows_max / names.len().max(1)).max(ROWS_PER_WORKFLOW_MIN);
     let (mut all, mut query) = (SearchResult::default(), query.clone());
     for name in names {

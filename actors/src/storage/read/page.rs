@@ -76,7 +76,7 @@ pub(super) fn list_summary(group: &GroupHandle, context: &ProblemContext, id: &s
 
 /// True if the fields that can change after a search still match the query.
 fn still_matches(query: &ExecutionQuery, summary: &Summary) -> bool {
-    // Check the attributes too, because a later run may have different ones.
+    // Check the attributes too, because a step or a later run may have changed them.
     let has = |(name, text): (&String, &String)| {
         if name == search_index::SCHEDULE_ATTRIBUTE {
             return summary.schedule_id.as_ref() == Some(text);
@@ -88,6 +88,7 @@ fn still_matches(query: &ExecutionQuery, summary: &Summary) -> bool {
         && query.filter.version.as_ref().is_none_or(|wanted| *wanted == summary.version)
         && (!query.filter.attention || summary.attention > 0)
         && query.filter.attributes.iter().all(has)
+        && query.conditions.comparisons.iter().all(|comparison| comparison.matches(&summary.attributes))
 }
 
 /// Puts the entries from several nodes into list order. The page ends before the first hit that no node has read, so

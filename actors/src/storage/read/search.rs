@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::attribute_rows;
 use super::ranges::{MergedRanges, damaged};
 use super::state::status_name;
-use crate::api::query::ExecutionQuery;
+use crate::api::query::{ANY_ATTRIBUTE, Comparison, ExecutionQuery};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::storage::search_index::{self, ListPosition, Prefix};
@@ -143,8 +143,7 @@ fn matches_unindexed(reader: &Reader<'_>, query: &ExecutionQuery, place: &ListPo
 
 /// True if the workflow, version and attributes of a run match the query.
 pub(super) fn record_matches(query: &ExecutionQuery, record: &RunRecord, place: &ListPosition) -> Result<bool> {
-    let is_wanted = query.workflows.as_ref().is_none_or(|scope| scope.contains(&record.workflow))
-        && query.filter.workflow.as_ref().is_none_or(|wanted| *wanted == record.workflow)
+    let is_wanted = query.accepts_workflow(&record.workflow)
         && query.filter.version.as_ref().is_none_or(|wanted| *wanted == record.version);
     if !is_wanted || query.filter.attributes.is_empty() {
         return Ok(is_wanted);
@@ -167,6 +166,12 @@ fn most_selective(reader: &Reader<'_>, query: &ExecutionQuery, after: Option<&Li
         prefixes: search_index::attribute_like(name, text),
     });
     let mut candidates: Vec<Candidate> = attributes.collect();
+    for (name, texts) in query.conditions.comparisons.iter().filter_map(Comparison::as_list) {
+        let names = if name == ANY_ATTRIBUTE { attribute_names(reader)? } else { vec![name.to_owned()] };
+        let prefixes =
+            names.iter().flat_map(|name| texts.iter().flat_map(|text| search_index::attribute_like(name, text)));
+        candidates.push(Candidate { covers: Coverage::Nothing, prefixes: non_empty(reader, prefixes)? });
+    }
     if query.filter.attention {
         candidates.push(Candidate { covers: Coverage::Attention, prefixes: vec![search_index::attention()] });
     }
@@ -187,6 +192,29 @@ fn most_selective(reader: &Reader<'_>, query: &ExecutionQuery, after: Option<&Li
         }
     }
     Ok(best.map_or(whole, |(_, candidate)| candidate))
+}
+
+/// The names of the attributes that any execution of the shard has.
+fn attribute_names(reader: &Reader<'_>) -> Result<Vec<String>> {
+    let mut range = search_index::attributes();
+    let mut names = Vec::new();
+    while let Some((key, _)) = reader.range(&range, 1).map_err(of_storage)?.first() {
+        let (name, rest) =
+            key.get(search_index::attributes().from.len()..).and_then(table::text).ok_or_else(damaged)?;
+        range.from = KeyRange::prefix(&key[..key.len() - rest.len()]).to;
+        names.push(name.to_owned());
+    }
+    Ok(names)
+}
+
+/// The ranges that have a row, so that a merge need not compare the others at each step.
+fn non_empty(reader: &Reader<'_>, prefixes: impl Iterator<Item = Prefix>) -> Result<Vec<Prefix>> {
+    let mut found = Vec::new();
+    for prefix in prefixes {
+        let rows = reader.range(&KeyRange::prefix(&prefix), 1).map_err(of_storage)?;
+        found.extend((!rows.is_empty()).then_some(prefix));
+    }
+    Ok(found)
 }
 
 /// The ranges of the status index that match the query. `None` if the query has no status, workflow or version filter,

@@ -9,6 +9,7 @@ use orbit_raft::disk::KeyRange;
 use orbit_raft::internal::GroupHandle;
 use orbit_raft::state_store::read::Reader;
 use orbit_wire::engine::{self, RunRecord, Status as StoredStatus};
+use workflow::internal::working::Event;
 use workflow::internal::working::{LoadedDefinition, ReadRows, RowKind, RunState, awaits};
 use workflow::internal::{CollectTree, RowDetail};
 use workflow::key;
@@ -217,10 +218,7 @@ pub(crate) fn parse_status(text: &str) -> Option<StatusWord> {
 pub(crate) fn summary(id: &str, seen: &RunView<impl Borrow<RunState>>) -> Result<Summary> {
     let (RunView { run, record, .. }, state) = (seen, seen.state.borrow());
     let head = &state.head;
-    let attributes = match record.attributes.is_empty() {
-        true => BTreeMap::new(),
-        false => attributes(&record.attributes)?,
-    };
+    let attributes = attributes(&record.attributes)?;
     Ok(Summary {
         execution_id: id.to_owned(),
         run: *run,
@@ -240,6 +238,9 @@ pub(crate) fn summary(id: &str, seen: &RunView<impl Borrow<RunState>>) -> Result
 }
 
 pub(crate) fn attributes(object: &[u8]) -> Result<BTreeMap<String, Value>> {
+    if object.is_empty() {
+        return Ok(BTreeMap::new());
+    }
     let text = std::str::from_utf8(object).map_err(of_storage)?;
     let value = Value::from_json(text).map_err(of_storage)?;
     let entries = value.as_map().into_iter().flatten();
@@ -441,9 +442,18 @@ pub(crate) fn status(state: &RunState) -> engine::Status {
     }
 }
 
+/// The error code of a run that has failed or timed out, given its terminal event.
+pub(crate) fn failure_code(event: &Event) -> Option<&str> {
+    match event {
+        Event::WorkflowFailed(failed) => Some(&failed.error.code),
+        Event::WorkflowTimedOut(_) => Some("TIMED_OUT"),
+        _ => None,
+    }
+}
+
 /// The search index keys of a run's attributes.
 pub(crate) fn attribute_rows(record: &engine::RunRecord, place: &ListPosition) -> Result<BTreeSet<Vec<u8>>> {
-    let attributes = if record.attributes.is_empty() { BTreeMap::new() } else { attributes(&record.attributes)? };
+    let attributes = attributes(&record.attributes)?;
     let mut rows = search_index::attribute_rows(&attributes, record.schedule_id.as_deref(), place);
     rows.extend((!record.uncertain_runs.is_empty()).then(|| search_index::uncertain_row(place)));
     Ok(rows)

@@ -18,7 +18,7 @@ use rand::{Rng, SeedableRng};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::{ENDS_WITHIN, Findings, Phase, RunState, digest};
+use super::{ENDS_WITHIN, Findings, Phase, RunState, digest, feed};
 use crate::Plan;
 use crate::backup::restore;
 use crate::bank::audit::Audit;
@@ -50,6 +50,7 @@ pub(super) async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     }
     let mut market = Market { shops, began_ms: BEGAN_MS + turmoil::elapsed().as_millis() as u64 };
     state.phase.send_replace(Phase::Ready);
+    let feed = plan.backups.is_none().then(|| feed::FeedReader::start(&state.shared, &plan)).flatten();
     let scripts = join_all(market.shops.iter_mut().map(Shop::run));
     let findings = if plan.backups.is_some() {
         let fault_phase = Duration::from_millis(plan.trouble_ms);
@@ -63,6 +64,9 @@ pub(super) async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
         };
         tokio::join!(scripts, healing);
         let mut findings = market.finish(&state, &state.shared, &plan).await;
+        if findings.faults.is_empty() {
+            findings.faults = feed::check(feed, market.shops.iter().flat_map(Shop::histories)).await;
+        }
         findings.faults.extend(state.check_across_shards(plan.shards).await);
         findings
     };

@@ -39,6 +39,7 @@ use crate::verdict::{Coverage, Verdict};
 
 mod bank;
 mod checks;
+mod feed;
 mod operator;
 mod tenants;
 
@@ -304,12 +305,8 @@ fn start_callers(state: &RunState, plan: &Plan) -> JoinSet<()> {
     callers
 }
 
-/// Sets up the cluster, runs the callers and performs the final checks.
-async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
-    if plan.placement.origin == Origin::Upgraded {
-        state.upgrade_new_cluster().await;
-    }
-    state.settle().await;
+/// Deploys what the workloads of a plan need.
+async fn deploy(state: &RunState, plan: &Plan) {
     let random = random::documents(plan.seed, plan.documents);
     for documents in [workload::DOCUMENTS, contest::DOCUMENTS, &random] {
         RetryingClient::of(&state.shared, 0).deploy(documents).await;
@@ -327,8 +324,18 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
         SizeLimit::scale_down();
         RetryingClient::of(&state.shared, 0).deploy(sizes::DOCUMENT).await;
     }
+}
+
+/// Sets up the cluster, runs the callers and performs the final checks.
+async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
+    if plan.placement.origin == Origin::Upgraded {
+        state.upgrade_new_cluster().await;
+    }
+    state.settle().await;
+    deploy(&state, &plan).await;
     state.phase.send_replace(Phase::Ready);
     let mut callers = start_callers(&state, &plan);
+    let feed = feed::FeedReader::start(&state.shared, &plan);
     // The wait cannot fail, because `RunState` owns the sender.
     let _ = state.phase.subscribe().wait_for(|phase| *phase == Phase::Healed).await;
     let ended = timeout(ENDS_WITHIN, state.end(&mut callers)).await;
@@ -346,7 +353,10 @@ async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     let histories = state.histories().await;
     // Run the checkers only if all work has finished. Otherwise clients may have recorded responses that are newer than
     // the histories just read.
-    let mut faults = if late.is_empty() { state.shared.faults(&histories) } else { late };
+    let mut faults = late;
+    if faults.is_empty() {
+        faults = [feed::check(feed, histories.values()).await, state.shared.faults(&histories)].concat();
+    }
     if plan.tenants {
         faults.extend(tenants::starved(&histories, plan.shards));
     }

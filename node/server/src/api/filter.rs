@@ -5,7 +5,7 @@ use std::fmt;
 
 use orbit_actors::api::{ListExecutions, StatusWord};
 use orbit_actors::internal::{
-    Comparison, Conditions, Coverage, ExecutionQuery, GroupBy, ProblemFilter, SCHEDULE_ATTRIBUTE,
+    ANY_ATTRIBUTE, Comparison, Conditions, Coverage, ExecutionQuery, GroupBy, ProblemFilter, SCHEDULE_ATTRIBUTE,
 };
 use orbit_wire::api as pb;
 use serde::de::{self, Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
@@ -16,14 +16,17 @@ use crate::http::Number;
 
 /// Maximum length of an error code or an id in a filter.
 const CONDITION_BYTES_MAX: usize = 1_000;
+/// Maximum names in a list of workflows.
+const WORKFLOWS_MAX: usize = 100;
 
 /// Filters that a message holds among its attributes. An older node refuses these names, but would ignore a new field.
 const STEP: &str = "$step";
+const WORKFLOWS: &str = "$workflows";
 const FINISHED_SINCE: &str = "$finished_since";
 const FINISHED_UNTIL: &str = "$finished_until";
 
 /// The keys of a filter over HTTP.
-const NAMES: [&str; 24] = [
+const NAMES: [&str; 25] = [
     "status",
     "statuses",
     "workflow",
@@ -48,6 +51,7 @@ const NAMES: [&str; 24] = [
     "finished_until",
     "compare",
     "partial",
+    "workflows",
 ];
 
 /// The filter of an HTTP request, with its values still as text.
@@ -150,6 +154,13 @@ pub(super) fn from_message(filter: pb::ExecutionFilter, statuses: &[String]) -> 
         attributes.remove(FINISHED_SINCE).map(|text| time_ms("finished_since", &text)).transpose()?;
     let finished_until_ms =
         attributes.remove(FINISHED_UNTIL).map(|text| time_ms("finished_until", &text)).transpose()?;
+    let workflows = Vec::from_iter(
+        attributes.remove(WORKFLOWS).iter().flat_map(|list| list.split(',')).map(|name| name.trim().to_owned()),
+    );
+    check_workflows("workflows", &workflows)?;
+    if workflow.is_some() && !workflows.is_empty() {
+        return Err(Error::invalid("`workflow` and `workflows` cannot be combined; put all of them into `workflows`"));
+    }
     let comparisons = take_comparisons(&mut attributes)?;
     for (field, text) in [("error_code", &error_code), ("parent", &parent), ("id_prefix", &id_prefix), ("step", &step)]
     {
@@ -169,6 +180,7 @@ pub(super) fn from_message(filter: pb::ExecutionFilter, statuses: &[String]) -> 
         step,
         finished_since_ms,
         finished_until_ms,
+        workflows,
     };
     if let Some(schedule) = schedule {
         super::validate::name("schedule", &schedule)?;
@@ -184,9 +196,21 @@ pub(super) fn from_message(filter: pb::ExecutionFilter, statuses: &[String]) -> 
     Ok(ExecutionQuery { filter, statuses, conditions, ..ExecutionQuery::default() })
 }
 
-/// Removes the entries of the form `NAME.OPERATOR`.
+pub(super) fn check_workflows(field: &str, names: &[String]) -> Result<()> {
+    if names.len() > WORKFLOWS_MAX {
+        return Err(Error::invalid(format!("`{field}` has more than {WORKFLOWS_MAX} names")));
+    }
+    names.iter().try_for_each(|name| super::validate::name(field, name))
+}
+
+/// Removes the entries of the form `NAME.OPERATOR`, and the one for any attribute.
 fn take_comparisons(attributes: &mut BTreeMap<String, String>) -> Result<Vec<Comparison>> {
     super::validate::attribute_count(attributes.len())?;
+    if let Some(value) = attributes.remove(ANY_ATTRIBUTE)
+        && attributes.insert(format!("{ANY_ATTRIBUTE}.in"), serde_json::json!([value]).to_string()).is_some()
+    {
+        return Err(Error::invalid("`attr.*` and `attr.*.in` cannot be combined"));
+    }
     let mut comparisons = Vec::new();
     for (key, operand) in &*attributes {
         if let Some((name, _)) = key.split_once('.') {
@@ -234,7 +258,7 @@ pub(super) fn group_by<'a>(fields: impl Iterator<Item = &'a str>) -> Result<Grou
 const STATUSES: [StatusWord; 7] = ["RUNNING", "PAUSED", "COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT", "CONTINUED"];
 
 /// Parses a status, ignoring letter case. An error message begins with `subject`.
-fn parse_status(subject: &str, text: &str) -> Result<StatusWord> {
+pub(super) fn parse_status(subject: &str, text: &str) -> Result<StatusWord> {
     let known = STATUSES.into_iter().find(|known| known.eq_ignore_ascii_case(text));
     known.ok_or_else(|| Error::invalid(format!("{subject} {text:?}; expected one of {}", STATUSES.join(", "))))
 }
@@ -287,6 +311,7 @@ impl<'de> Visitor<'de> for Reader {
                 "parent" => filter.parent = optional()?,
                 "id_prefix" => filter.id_prefix = optional()?,
                 "step" => optional()?.map_or(Ok(()), |step| filter.add_attribute(STEP, step))?,
+                "workflows" => optional()?.map_or(Ok(()), |names| filter.add_attribute(WORKFLOWS, names))?,
                 "finished_since" => optional()?.map_or(Ok(()), |time| filter.add_attribute(FINISHED_SINCE, time))?,
                 "finished_until" => optional()?.map_or(Ok(()), |time| filter.add_attribute(FINISHED_UNTIL, time))?,
                 "oldest_first" => filter.oldest_first = optional()?,
@@ -304,12 +329,22 @@ impl<'de> Visitor<'de> for Reader {
                     let name = other.strip_prefix("attr.").ok_or_else(|| de::Error::unknown_field(other, &NAMES))?;
                     // Refuse a null value, because ignoring the condition would make a batch match more executions.
                     // Typed clients never send null for `attr.NAME`.
-                    filter.add_attribute(name, members.next_value::<Scalar>()?.0)?;
+                    let value = if name.ends_with(".in") {
+                        list_text(members.next_value()?)
+                    } else {
+                        members.next_value::<Scalar>()?.0
+                    };
+                    filter.add_attribute(name, value)?;
                 }
             }
         }
         Ok(filter)
     }
+}
+
+/// A list of values is text in a query string, and may be an array in a JSON body.
+fn list_text(list: serde_json::Value) -> String {
+    if let serde_json::Value::String(text) = list { text } else { list.to_string() }
 }
 
 /// The value of `attr` or `compare`: `NAME:VALUE`, or a list of those.
@@ -390,104 +425,4 @@ impl Visitor<'_> for ScalarReader {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::error::Code;
-    use crate::http::read_query as read;
-
-    fn filter(query: &str) -> Result<ListExecutions> {
-        read::<Filter>(&format!("/v1/executions?{query}").parse().unwrap())?.query().map(|query| query.filter)
-    }
-
-    #[test]
-    fn valid_filters_are_parsed() {
-        let times = "since=5&until=1970-01-01T00:00:01Z";
-        let query = format!("status=running&workflow=w&version=1.0.0&{times}&attention=true&attr.who=a+b&attr.n=");
-        let all = filter(&query);
-        let expected = ListExecutions {
-            status: Some("RUNNING"),
-            workflow: Some("w".into()),
-            version: Some("1.0.0".into()),
-            since_ms: Some(5),
-            until_ms: Some(1_000),
-            attention: true,
-            attributes: [("who".into(), "a b".into()), ("n".into(), "".into())].into(),
-            ..ListExecutions::default()
-        };
-        assert_eq!(all, Ok(expected));
-        let page = read::<Filter>(&"/x?limit=99999999999999999999999&cursor=c".parse().unwrap()).unwrap();
-        assert_eq!((page.limit, page.cursor.as_deref()), (Some(Number(u64::MAX)), Some("c")));
-    }
-
-    proptest::proptest! {
-        #[test]
-        fn all_syntaxes_of_an_attribute_filter_parse_to_the_same_query(
-            attributes in proptest::collection::btree_map("[a-z_]{1,4}", "[a-z:&=+%, é]{0,8}", 1..5)
-        ) {
-            let encode = |pairs: Vec<(String, String)>| serde_urlencoded::to_string(pairs).unwrap();
-            let pairs: Vec<_> = attributes.iter().map(|(name, value)| format!("{name}:{value}")).collect();
-            let dotted = attributes.iter().map(|(name, value)| (format!("attr.{name}"), value.clone())).collect();
-            let repeated = pairs.iter().map(|pair| ("attr".to_owned(), pair.clone())).collect();
-            let body = serde_json::json!({"attr": pairs}).to_string();
-            let expected = Ok(ListExecutions { attributes, ..ListExecutions::default() });
-            assert_eq!(filter(&encode(dotted)), expected);
-            assert_eq!(filter(&encode(repeated)), expected);
-            assert_eq!(serde_json::from_str::<Filter>(&body).unwrap().query().map(|query| query.filter), expected);
-        }
-    }
-
-    #[test]
-    fn the_error_for_an_invalid_filter_names_the_key() {
-        for (query, name) in [
-            ("status=asleep", "status"),
-            ("statuses=running,asleep", "`statuses` has \"asleep\""),
-            ("statuses=", "statuses"),
-            ("statuses=running&status=paused", "cannot be combined"),
-            ("since=yesterday", "since"),
-            ("until=", "until"),
-            ("attention=yes", "attention"),
-            ("problem=asleep", "expected one of stuck"),
-            ("id_prefix=", "id_prefix"),
-            ("parent=", "parent"),
-            ("explain=true", "only to a list"),
-            ("group_by=workflow", "only to a count"),
-            ("limit=-1", "limit"),
-            ("limit=1.5", "limit"),
-            ("limit=", "limit"),
-            ("colour=red", "colour"),
-            ("status=RUNNING&status=FAILED", "status"),
-            ("attr.a=1&attr.b=1&attr.a=2", "`attr.a`"),
-            ("attr=1", "NAME:VALUE"),
-            ("attr=a:1&attr=a:2", "`attr.a`"),
-            ("attr=a:1&attr.a=1", "`attr.a`"),
-        ] {
-            let error = filter(query).unwrap_err();
-            assert!(error.code == Code::InvalidRequest && error.message.contains(name), "{query}: {error}");
-        }
-    }
-
-    #[test]
-    fn a_json_filter_may_have_numbers_and_booleans() {
-        let read = |text: &str| serde_json::from_str::<Filter>(text);
-        let filter = read(r#"{"since": 5, "attention": true, "attr.n": -7, "attr.x": 1.5, "attr.w": "a"}"#).unwrap();
-        let attributes = [("n", "-7"), ("w", "a"), ("x", "1.5")].map(|(name, value)| (name.into(), value.into()));
-        let expected = ListExecutions {
-            since_ms: Some(5),
-            attention: true,
-            attributes: attributes.into(),
-            ..ListExecutions::default()
-        };
-        assert_eq!(filter.query().unwrap().filter, expected);
-        for (text, said) in [
-            (r#"{"attr.a": null}"#, "a string, a number"),
-            (r#"{"attr": []}"#, "an empty list"),
-            (r#"{"status": null, "status": "running"}"#, "`status`"),
-            (r#"{"attr.a": [1]}"#, "a string, a number"),
-            (r#"{"attr.a": 1, "attr.a": 1}"#, "`attr.a`"),
-            (r#"["status"]"#, "an object of filters"),
-        ] {
-            let error = read(text).unwrap_err().to_string();
-            assert!(error.contains(said), "{text}: {error}");
-        }
-    }
-}
+mod tests;

@@ -65,10 +65,10 @@ impl Service {
         Err(self.access().forbidden(format_args!("access the execution {id}")))
     }
 
-    /// Checks that a batch's filter names a workflow that the caller may access. The restriction must be part of the
-    /// filter, because the batch keeps running after the caller's request has ended.
-    pub(super) fn check_batch_filter(&self, workflow: Option<&str>) -> Result<()> {
-        if self.sees_all_workflows() || workflow.is_some_and(|name| self.sees(name)) {
+    /// Checks that a batch's filter names only workflows that the caller may access. The restriction must be
+    /// part of the filter, because the batch keeps running after the caller's request has ended.
+    pub(super) fn check_batch_filter(&self, workflows: &[&String]) -> Result<()> {
+        if self.sees_all_workflows() || !workflows.is_empty() && workflows.iter().all(|name| self.sees(name)) {
             return Ok(());
         }
         Err(self.access().forbidden("access a batch unless its filter names one of the caller's workflows"))
@@ -100,7 +100,7 @@ impl Service {
         let has_attributes = !filter.attributes.is_empty() || !query.conditions.comparisons.is_empty();
         let is_unmet = found == 0 && filter.cursor.is_none();
         let check = async {
-            let needs_scope = has_attributes || is_unmet && filter.workflow.is_some();
+            let needs_scope = has_attributes || is_unmet && query.named_workflows().next().is_some();
             let scoped = if needs_scope { &self.scoped_query(query.clone()).await? } else { query };
             let mut warnings = self.engine().misread_times(scoped).await?;
             if is_unmet {

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use orbit_actors::api::{ListExecutions, Register, SIGNAL_NAME_BYTES_MAX, StartExecution};
+use orbit_actors::internal::ANY_ATTRIBUTE;
 use orbit_actors::internal::SCHEDULE_ATTRIBUTE;
 use workflow::event::is_own_code;
 use workflow::internal::{invalid_character, time_mistake};
@@ -208,7 +209,7 @@ pub(super) fn attribute_count(count: usize) -> Result<()> {
 }
 
 pub(super) fn attribute(name: &str, value: &str) -> Result<()> {
-    if !is_attribute(name) && name != SCHEDULE_ATTRIBUTE {
+    if !is_attribute(name) && ![SCHEDULE_ATTRIBUTE, ANY_ATTRIBUTE].contains(&name) {
         let form = format!("[a-z_][a-z0-9_]{{0,{}}}", ATTRIBUTE_BYTES_MAX - 1);
         return refused(format!("invalid attribute name {name:?}; use attr.NAME with a name of the form {form}"));
     }

@@ -284,6 +284,13 @@ pub(super) const GENERAL_KEYS: &[Key<NodeConfig>] = &[
         set: |config, text| switch(text).map(|on| config.retain_open_items = on == Some(true)),
     },
     Key {
+        name: "changes.retention",
+        kind: Kind::Text,
+        default: "3d",
+        help: "Time for which the change feed keeps a change",
+        set: |config, text| duration(text).map(|time| config.changes_retention = time),
+    },
+    Key {
         name: "limits.memory_bytes",
         kind: Kind::Number,
         default: "",

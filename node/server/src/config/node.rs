@@ -52,6 +52,7 @@ pub struct NodeConfig {
     pub(crate) batch_rate: u32,
     pub(crate) retention: Duration,
     pub(crate) retain_open_items: bool,
+    pub(crate) changes_retention: Duration,
     pub(crate) stall_timeout: Duration,
     pub(crate) erase_interval: Option<Duration>,
     /// Size of the block cache, and of the cache of executions.
@@ -102,6 +103,7 @@ impl Default for NodeConfig {
             batch_rate: 0,
             retention: Duration::ZERO,
             retain_open_items: false,
+            changes_retention: Duration::ZERO,
             stall_timeout: Duration::ZERO,
             erase_interval: None,
             cache_bytes: None,

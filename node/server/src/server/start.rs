@@ -6,7 +6,7 @@ use futures::future::join;
 use orbit_actors::engine::{self, EngineCore};
 use orbit_actors::format;
 use orbit_actors::internal::spawn_boxed;
-use orbit_actors::internal::{BackupSettings, EngineOptions, PlacementOptions, ProgressOptions};
+use orbit_actors::internal::{BackupSettings, EngineOptions, PlacementOptions, ProgressOptions, RetentionOptions};
 use orbit_raft::clock::SystemClock;
 use orbit_raft::disk::FatalHook;
 use orbit_raft::identity::count_start;
@@ -219,7 +219,10 @@ impl<'a> Startup<'a> {
             backup: self.backup.clone(),
             audit: Some(self.security.access.audit.clone()),
             erase_interval: config.erase_interval,
-            retains_open_items: config.retain_open_items,
+            retention: RetentionOptions {
+                waits_for_open_items: config.retain_open_items,
+                changes: config.changes_retention,
+            },
             placement,
             progress: ProgressOptions { stall_timeout: config.stall_timeout, ..ProgressOptions::default() },
         };

@@ -8,7 +8,7 @@ use super::{suggestion, values};
 use crate::cli::Error;
 
 /// The filter keys other than attributes. An attribute is written `attr.NAME`, with any name.
-const KEYS: [&str; 14] = [
+const KEYS: [&str; 15] = [
     "status",
     "workflow",
     "version",
@@ -23,20 +23,21 @@ const KEYS: [&str; 14] = [
     "step",
     "finished_since",
     "finished_until",
+    "workflows",
 ];
 
 /// The `KEY=VALUE` conditions of one `--filter`.
 #[derive(Clone, Debug)]
 pub(crate) struct Conditions(pub(crate) Vec<(String, String)>);
 
-/// Splits a filter at its commas. In the value of an attribute, a comma is literal unless `NAME=` follows it, and `,,`
-/// is always a literal comma.
+/// Splits a filter at its commas. In the value of an attribute or of `workflows`, a comma is literal unless `NAME=`
+/// follows it, and `,,` is always a literal comma.
 pub(crate) fn parse(text: &str) -> Result<Conditions, String> {
     let (mut conditions, mut current, mut rest) = (Vec::new(), String::new(), text);
     while let Some((before, after)) = rest.split_once(',') {
         current.push_str(before);
         rest = after;
-        if current.trim_start().starts_with("attr.") && !starts_condition(after) {
+        if ["attr.", "workflows="].iter().any(|key| current.trim_start().starts_with(key)) && !starts_condition(after) {
             current.push(',');
             rest = after.strip_prefix(',').unwrap_or(after);
         } else {
@@ -51,7 +52,7 @@ pub(crate) fn parse(text: &str) -> Result<Conditions, String> {
 /// part of the previous value.
 fn starts_condition(text: &str) -> bool {
     let is_key = |key: &str| !key.is_empty() && key.chars().all(|c| c.is_ascii_alphanumeric() || "_.-".contains(c));
-    text.split_once('=').is_some_and(|(key, _)| is_key(key.trim()))
+    text.split_once('=').is_some_and(|(key, _)| is_key(key.trim()) || key.trim().starts_with("attr.*"))
 }
 
 fn condition(text: &str) -> Result<(String, String), String> {
@@ -92,7 +93,7 @@ pub(crate) fn message(conditions: &BTreeMap<&str, &str>) -> Result<Value, Error>
         match (key, key.strip_prefix("attr.")) {
             (_, Some(name)) => message["attributes"][name] = value.into(),
             ("since" | "until", _) => message[format!("{key}_ms")] = values::moment_ms(value).map_err(invalid)?.into(),
-            ("step" | "finished_since" | "finished_until", _) => {
+            ("step" | "workflows" | "finished_since" | "finished_until", _) => {
                 message["attributes"][format!("${key}")] = value.into()
             }
             ("attention", _) => {
@@ -130,6 +131,7 @@ mod tests {
     fn the_value_of_an_attribute_may_contain_commas() {
         assert_eq!(parsed("attr.customer=Smith, John"), ["attr.customer: Smith, John"]);
         assert_eq!(parsed("attr.n=1,2,3, status=failed"), ["attr.n: 1,2,3", "status: failed"]);
+        assert_eq!(parsed(r#"attr.s.in=["a","b"],workflows=x,y"#), [r#"attr.s.in: ["a","b"]"#, "workflows: x,y"]);
         assert_eq!(parsed("attr.dn=CN=a,,OU=b,,status=c"), ["attr.dn: CN=a,OU=b,status=c"]);
         assert_eq!(parsed("attr.a=x,,,attr.b=,,,,"), ["attr.a: x,", "attr.b: ,,"]);
         assert_eq!(parsed(r"attr.dir=C:\,status=failed"), [r"attr.dir: C:\", "status: failed"]);

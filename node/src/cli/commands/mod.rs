@@ -82,6 +82,7 @@ commands! {
         #[command(visible_alias = "logs")]
         History(execution::history::History),
         Watch(execution::watch::Watch),
+        Changes(execution::changes::Changes),
         Query(execution::query::Query),
         Eval(execution::eval::Eval),
         Replay(execution::replay::Replay),

@@ -26,6 +26,7 @@ pub(crate) fn details(recorded: &Recorded) -> String {
         },
         Event::StepAttemptFailed(e) if !e.error.retryable => both("not retryable", &e.error.message),
         Event::StepAttemptFailed(e) => e.error.message.clone(),
+        Event::StepSucceeded(e) if let Some(update) = &e.attributes => format!("sets {update}"),
         Event::StepSucceeded(e) => e.reply_to.as_ref().map(|to| format!("reply to {to}")).unwrap_or_default(),
         Event::WorkflowRedriven(e) if e.input.is_some() => "with a corrected input".to_owned(),
         Event::ItemCorrected(e) if e.item.is_none() => "removed from the list".to_owned(),

@@ -147,6 +147,8 @@ impl Replay<'_> {
                 (Event::StepScheduled(_), Event::StepScheduled(_))
                 | (Event::TimerStarted(_), Event::TimerStarted(_))
                 | (Event::RetryScheduled(_), Event::RetryScheduled(_)) => outdated,
+                // Nothing reads the attributes that a step has set.
+                (Event::StepSucceeded(old), Event::StepSucceeded(new)) if old.output == new.output => outdated,
                 (Event::StepFailed(old), Event::StepFailed(new)) if old.handled == new.handled => outdated,
                 (Event::StepClosing(old), Event::StepClosing(new))
                     if old.reason == new.reason && old.reason.is_bad() =>

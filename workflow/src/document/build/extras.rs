@@ -3,6 +3,7 @@
 use serde_json::{Map, Value as Json};
 
 use super::parts::{input, template};
+use crate::collect::CollectTree;
 use crate::contract::Contract;
 use crate::definition::Definition;
 use crate::definition::extras::{DefinitionExtras, StepExtras};
@@ -22,6 +23,9 @@ pub(super) fn checks_formats(document: &Map<String, Json>) -> bool {
 /// This cannot fail, because building `definition` has compiled every template of `document`.
 pub(super) fn read(document: &Map<String, Json>, definition: &Definition) -> DefinitionExtras {
     let mut steps = document.get("steps").and_then(Json::as_array).into_iter().flatten();
+    let is_mutable = |name: &String| document.get("attributes").is_some_and(|all| all[name]["mutable"] == true);
+    let mutable = definition.attributes.iter().filter(|(name, _)| is_mutable(name));
+    let expected = document.get("expected_failures").and_then(Json::as_array).into_iter().flatten();
     let mut extras = DefinitionExtras {
         check_formats: checks_formats(document),
         next_version: steps.find_map(|step| step["continue_as_new"]["version"].as_str()).map(str::to_owned),
@@ -31,6 +35,8 @@ pub(super) fn read(document: &Map<String, Json>, definition: &Definition) -> Def
         has_stable_keys: document.get("stable_keys") == Some(&Json::Bool(true)),
         retains_open_items: document.get("retain_open_items") == Some(&Json::Bool(true)),
         has_replies: false,
+        mutable_attributes: mutable.map(|(name, attribute)| (name.clone(), attribute.kind)).collect_tree(),
+        expected_failures: expected.filter_map(Json::as_str).map(str::to_owned).collect_tree(),
         functions: Default::default(),
         priority: template(document, "priority").ok().flatten(),
         fairness_key: template(document, "fairness_key").ok().flatten(),
@@ -47,6 +53,7 @@ pub(super) fn read(document: &Map<String, Json>, definition: &Definition) -> Def
                 step.function = node["function"].as_str().and_then(|name| {
                     Some(FunctionCall { name: name.to_owned(), input: input(node.as_object()?).ok()? })
                 });
+                step.attribute_update = node.as_object().and_then(|node| template(node, "set_attributes").ok()?);
                 step.reply_to = node["reply_to"].as_str().map(str::to_owned);
                 extras.has_replies |= step.reply_to.is_some();
                 step.has_failure_rules = node["on_failure"].as_array().is_some_and(|rules| !rules.is_empty());

@@ -32,6 +32,9 @@ pub(super) fn kind(node: &Node) -> Result<Kind> {
     if let Some(value) = expression(node, "compute")? {
         return Ok(Kind::Compute(value));
     }
+    if template(node, "set_attributes")?.is_some() {
+        return null().map(Kind::Compute);
+    }
     if let Some(spec) = node.get("signal") {
         return Ok(Kind::Signal(within("signal", signal(spec))?));
     }
@@ -206,6 +209,10 @@ fn compiled(json: &Json) -> Result<Template> {
         Ok(template) => Ok(template),
         Err(faults) => wrong(faults.first().map(|fault| fault.message.clone()).unwrap_or_default()),
     }
+}
+
+pub(super) fn null() -> Result<Expression> {
+    Expression::compile("null").or_else(|error| wrong(error.message))
 }
 
 pub(super) fn expression(node: &Node, field: &str) -> Result<Option<Expression>> {

@@ -63,7 +63,7 @@ fn needs_ir_3(step: &StepNode<'_>) -> bool {
     let plain = matches!(step.kind, Some(Kind::Task | Kind::Workflow));
     let undo = step.node.get("compensate");
     let always = undo.and_then(|undo| undo.get("always")).is_some_and(|flag| flag.tree == Tree::Boolean(true));
-    matches!(step.kind, Some(Kind::Steps | Kind::Fail))
+    matches!(step.kind, Some(Kind::Steps | Kind::Fail | Kind::SetAttributes))
         || has("on_failure") && !is_default_failure(step.node.get("on_failure"))
         || has("repeat")
         || has("reply_to")

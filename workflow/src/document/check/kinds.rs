@@ -67,7 +67,7 @@ fn allowed(kind: Kind, field: &str) -> bool {
         Kind::Function => &[&AROUND_ALL, &["input", "cancel_grace"]],
         Kind::Await => &[&AROUND_AWAIT],
         Kind::Signal => &[&AROUND_ALL],
-        Kind::Sleep | Kind::SleepUntil | Kind::Compute => &[&["on_failure"]],
+        Kind::Sleep | Kind::SleepUntil | Kind::Compute | Kind::SetAttributes => &[&["on_failure"]],
         Kind::Fail | Kind::ContinueAsNew => &[],
     };
     let replies = matches!(kind, Kind::Task | Kind::Workflow | Kind::Steps | Kind::Function | Kind::Compute);

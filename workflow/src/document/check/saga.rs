@@ -27,7 +27,11 @@ pub(super) fn check(document: &Marked, outline: &Outline<'_>, graph: &Graph, rep
 /// If a last task without a compensation is stopped or its outcome is unknown, the earlier steps are undone and its own
 /// effect stays.
 fn check_last_task(outline: &Outline<'_>, graph: &Graph, report: &mut Report) {
-    let acting = outline.steps.iter().zip(&graph.depends_on).filter(|(step, _)| step.kind != Some(Kind::Compute));
+    let acting = outline
+        .steps
+        .iter()
+        .zip(&graph.depends_on)
+        .filter(|(step, _)| !matches!(step.kind, Some(Kind::Compute | Kind::SetAttributes)));
     let followed: BTreeSet<_> = acting.flat_map(|(_, earlier)| earlier).collect_tree();
     // For each step, a step with a compensation that it depends on, directly or not.
     let mut compensated_before: Vec<Option<&str>> = vec![None; outline.steps.len()];

@@ -185,6 +185,7 @@ impl<'a> Checker<'_, 'a> {
         for field in ["task", "input", "timeout", "queue_timeout", "heartbeat_timeout", "sleep", "sleep_until"] {
             self.template(node.get(field), &join(path, field), at);
         }
+        self.template(node.get("set_attributes"), &join(path, "set_attributes"), at);
         for (field, inner) in [
             ("workflow", "name"),
             ("signal", "execution"),

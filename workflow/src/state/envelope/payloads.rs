@@ -94,7 +94,7 @@ events! {
     StepAdded { input }
     ItemCorrected { item }
     StepScheduled { input }
-    StepSucceeded { output }
+    StepSucceeded { output, attributes }
     StepAttemptFailed { error }
     StepFailed { error }
     StepSuspended { error }

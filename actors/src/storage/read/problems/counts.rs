@@ -17,6 +17,8 @@ use crate::storage::read::{ShardSet, limit_backlogs, other_stalls};
 use crate::storage::search_index::ListPosition;
 use crate::wire_format::Proto;
 
+/// The kind of the group of expected failures, which are no problem.
+const EXPECTED_FAILURE: &str = "expected_failure";
 /// Maximum causes per kind of problem.
 const CAUSES_MAX: usize = 10;
 /// Maximum groups in a count.
@@ -151,7 +153,7 @@ pub(crate) struct ProblemCounts {
 impl ProblemCounts {
     pub(crate) fn read(shards: &ShardSet, query: &ExecutionQuery, failed_since_ms: Option<u64>) -> Result<Self> {
         let (mut causes, mut incomplete) = (BTreeMap::<String, Causes>::new(), BTreeSet::new());
-        let mut visit = |Inspection { position, record, mut problems, is_replaced, .. }| {
+        let mut visit = |Inspection { position, record, mut problems, is_replaced, is_expected, .. }| {
             if is_replaced || position.created_at_ms() < failed_since_ms.unwrap_or(0) {
                 problems.remove(&ProblemKind::Failed);
             }
@@ -159,7 +161,8 @@ impl ProblemCounts {
                 let key = (record.workflow.clone(), problem.error_code.clone().or_else(|| problem.task_name.clone()));
                 let (execution_id, problem) = (position.id.clone(), Some(problem));
                 let cause = pb::ProblemCause { count: 1, execution_id, problem, ..Default::default() };
-                add_cause(causes.entry(kind.name().to_owned()).or_default(), key, cause);
+                let group = if kind == ProblemKind::Failed && is_expected { EXPECTED_FAILURE } else { kind.name() };
+                add_cause(causes.entry(group.to_owned()).or_default(), key, cause);
             }
         };
         let mut recent = query.clone();
@@ -181,19 +184,22 @@ impl ProblemCounts {
     }
 
     pub(crate) fn merge(mut parts: Vec<Self>, unreachable_nodes: Vec<u64>) -> pb::ListProblemsResponse {
-        let groups = ProblemKind::ALL.map(|kind| {
+        let mut group = |name: &str, source: ProblemKind| {
             let mut causes = Causes::new();
-            for (key, Proto(cause)) in parts.iter_mut().filter_map(|part| part.causes.remove(kind.name())).flatten() {
+            for (key, Proto(cause)) in parts.iter_mut().filter_map(|part| part.causes.remove(name)).flatten() {
                 add_cause(&mut causes, key, cause);
             }
-            problem_group(kind, causes, parts.iter().any(|part| part.incomplete.contains(kind.name())))
-        });
+            problem_group(name, causes, parts.iter().any(|part| part.incomplete.contains(source.name())))
+        };
+        let groups = ProblemKind::ALL.map(|kind| group(kind.name(), kind));
+        let expected_failures = Some(group(EXPECTED_FAILURE, ProblemKind::Failed)).filter(|group| group.count > 0);
         let as_of_ms = parts.iter().map(|part| part.now_ms).min().unwrap_or(0);
         let waiters = parts.iter_mut().flat_map(|part| std::mem::take(&mut part.limit_backlogs));
         let limit_backlogs = limit_backlogs::merge(waiters.map(|one| one.0).collect());
         let other_stalls = other_stalls::oldest(parts.into_iter().flat_map(|part| part.other_stalls).map(|one| one.0));
         pb::ListProblemsResponse {
             groups: groups.into(),
+            expected_failures,
             unreachable_nodes,
             as_of_ms,
             other_stalls,
@@ -217,13 +223,13 @@ fn since_ms(cause: &pb::ProblemCause) -> Option<u64> {
     cause.problem.as_ref().map(|problem| problem.since_ms)
 }
 
-fn problem_group(kind: ProblemKind, causes: Causes, at_least: bool) -> pb::ProblemGroup {
+fn problem_group(kind: &str, causes: Causes, at_least: bool) -> pb::ProblemGroup {
     let named = |((workflow, _), Proto(cause))| pb::ProblemCause { workflow, ..cause };
     let mut causes: Vec<_> = causes.into_iter().map(named).collect();
     causes.sort_by_key(|cause| Reverse(cause.count));
     let oldest = causes.iter().min_by_key(|cause| since_ms(cause));
     pb::ProblemGroup {
-        kind: kind.name().to_owned(),
+        kind: kind.to_owned(),
         count: causes.iter().map(|cause| cause.count).sum(),
         at_least,
         oldest_execution_id: oldest.map(|cause| cause.execution_id.clone()),

@@ -54,6 +54,8 @@ pub(crate) struct Inspection {
     pub(super) steps: BTreeMap<String, bool>,
     /// True if a rerun or a later attempt has taken the place of this execution, or its failure is settled.
     pub(super) is_replaced: bool,
+    /// True if its workflow expects the failure, and nothing has replaced it.
+    pub(super) is_expected: bool,
     /// True if the run has too many units to read them all.
     is_partial: bool,
 }
@@ -81,7 +83,7 @@ impl Inspection {
     fn has_wanted_problem(&self, query: &ExecutionQuery) -> bool {
         let (kinds, code) = (query.problem_kinds(), &query.conditions.error_code);
         let mut problems = kinds.iter().filter_map(|kind| self.problems.get(kind));
-        if self.is_replaced && kinds == [ProblemKind::Failed] {
+        if (self.is_replaced || self.is_expected) && kinds == [ProblemKind::Failed] {
             return false;
         }
         kinds.is_empty() || problems.any(|problem| code.is_none() || problem.error_code == *code)
@@ -147,11 +149,12 @@ impl<'a> Inspector<'a> {
             problems: BTreeMap::new(),
             steps: BTreeMap::new(),
             is_replaced,
+            is_expected: false,
             is_partial: false,
         };
         if query.needs_problems() || step.is_some() {
             match has_ended(&run.state) {
-                true => diagnose_finished(reader, &run, &mut found)?,
+                true => diagnose_finished(reader, self.context, &run, &mut found)?,
                 false => self.diagnose_unfinished(reader, query, &run, &mut found)?,
             }
             if query.explain || query.problem_kinds().iter().any(|kind| kind.is_open_item()) {
@@ -259,7 +262,12 @@ impl<'a> Inspector<'a> {
     }
 }
 
-fn diagnose_finished(reader: &Reader<'_>, run: &RunHead<'_>, found: &mut Inspection) -> Result<()> {
+fn diagnose_finished(
+    reader: &Reader<'_>,
+    context: &ProblemContext,
+    run: &RunHead<'_>,
+    found: &mut Inspection,
+) -> Result<()> {
     let head = &run.state.head;
     let (mut message, code) = match head.status {
         RunStatus::Failed => {
@@ -274,6 +282,12 @@ fn diagnose_finished(reader: &Reader<'_>, run: &RunHead<'_>, found: &mut Inspect
     if is_failure_settled(&ledger::notes(reader, run.id, run.number)?, head.seq) {
         message += " (settled)";
         found.is_replaced = true;
+    }
+    // Without its definition, the failure stays a problem.
+    let definition = context.definitions.as_ref().and_then(|all| all.of_run(&found.record).ok());
+    if definition.zip(code).is_some_and(|(definition, code)| definition.extras.expected_failures.contains(code)) {
+        message += " (expected)";
+        found.is_expected = !found.is_replaced;
     }
     found.add(ProblemKind::Failed, &message, code, head.updated_at_ms);
     Ok(())

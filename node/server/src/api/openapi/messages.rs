@@ -17,7 +17,7 @@ use crate::schema::{comment, is_required};
 
 /// Fields that were added to released responses. They are not required, because an older node omits them.
 const ADDED_FIELDS: [(&str, &[&str]); 12] = [
-    ("ActivityInterval", &["cancelled"]),
+    ("ActivityInterval", &["cancelled", "expected_failures", "failures_by_code"]),
     ("BackfillScheduleResponse", &["warnings"]),
     ("Batch", &["warnings", "warned", "skipped", "needed_consent"]),
     ("Caller", &["ids"]),

@@ -26,10 +26,10 @@ const VALUES: &str = "\
 
 /// Fields with objects, alone or in a list, whose own fields are checked in turn.
 const OBJECTS: &str = "\
-    annotations backlog batches causes child closed_items counts effects error errors events executions failure \
-    groups holders internal_error keys ledgers limit limit_backlogs limits open_items other_stalls parent problem \
-    problems queue recent repeats root_cause schedules settings signal signals state steps summary unit units \
-    unmatched usage wait waiters waits warnings";
+    annotations backlog batches causes child closed_items counts effects error errors events executions \
+    expected_failures failure groups holders internal_error keys ledgers limit limit_backlogs limits open_items \
+    other_stalls parent problem problems queue recent repeats root_cause schedules settings signal signals state \
+    steps summary unit units unmatched usage wait waiters waits warnings";
 
 /// The fields of events that hold a payload, besides those that are `bytes` fields of the API.
 const EVENT_PAYLOADS: [&str; 2] = ["item", "result"];

@@ -149,7 +149,7 @@ pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Resul
     validate::own_fields(name, &[("with_children", "delete", with_children)])?;
     match &request.execution_ids {
         Some(ids) => request.workflows = service.check_batch_ids(ids).await?,
-        None => service.check_batch_filter(request.query.filter.workflow.as_deref())?,
+        None => service.check_batch_filter(&Vec::from_iter(request.query.named_workflows()))?,
     }
     validate::filter(&request.query.filter)?;
     if request.migration.is_some() {
@@ -168,13 +168,13 @@ pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Resul
         Some(BatchAction::Pause | BatchAction::Resume | BatchAction::Delete) | None => {}
     }
     let query = request.query.clone();
-    let mistakes = service.engine().misread_times(&service.scoped_query(query.clone()).await?).await?;
-    mistakes.into_iter().try_for_each(validate::refused)?;
+    let warnings = check_conditions(service, &request).await?;
     let workflow = query.filter.workflow.clone();
     let dry_run = request.dry_run;
     let mut started = service.engine().submit_batch(request).await;
     if let Ok(started) = &mut started {
         started.warnings = service.filter_warnings(&query, started.total).await;
+        started.warnings.extend(warnings);
     }
     if dry_run {
         service.access().skip_audit();
@@ -183,6 +183,16 @@ pub(crate) async fn start(service: &Service, mut request: BatchRequest) -> Resul
     let batch_id = Some(started.as_ref().ok().and_then(|started| started.batch_id.clone()).unwrap_or_default());
     let change = Change { batch_id, of_each: Some(name), with_children, workflow, version, ..Change::of(&START) };
     service.access().audit(&change, started)
+}
+
+/// Refuses the times of a filter that are probably in another unit. Returns the warnings about a deletion.
+async fn check_conditions(service: &Service, request: &BatchRequest) -> Result<Vec<String>> {
+    let query = service.scoped_query(request.query.clone()).await?;
+    service.engine().misread_times(&query).await?.into_iter().try_for_each(validate::refused)?;
+    match request.action {
+        Some(BatchAction::Delete) => Ok(service.engine().mutable_conditions(&query).await?),
+        _ => Ok(Vec::new()),
+    }
 }
 
 #[derive(Deserialize)]
@@ -339,7 +349,7 @@ pub(crate) async fn get(service: &Service, id: &str) -> Result<BatchDetails> {
     validate::batch_id(id)?;
     let batch = service.engine().batch_details(id).await?;
     if !batch.is_within(|workflow| service.sees(workflow)) {
-        service.check_batch_filter(None)?;
+        service.check_batch_filter(&[])?;
     }
     Ok(batch)
 }

@@ -114,6 +114,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         "compare",
         "partial",
         "finished_until",
+        "of_workflows",
     ];
     let list = &[
         "status",
@@ -138,6 +139,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         "compare",
         "partial",
         "finished_until",
+        "of_workflows",
     ];
     registry
         .add_http(&START, start_http)

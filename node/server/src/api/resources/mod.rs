@@ -12,6 +12,7 @@ pub(crate) mod batches;
 pub(crate) mod bootstrap;
 pub(crate) mod callbacks;
 mod caller;
+mod changes;
 pub(crate) mod check;
 pub(crate) mod cluster;
 pub(crate) mod commands;
@@ -66,6 +67,7 @@ pub(crate) fn all() -> Registry<Service> {
     restore::register(&mut registry);
     schedules::register(&mut registry);
     problems::register(&mut registry);
+    changes::register(&mut registry);
     inspection::register(&mut registry);
     effects::register(&mut registry);
     retention::register(&mut registry);

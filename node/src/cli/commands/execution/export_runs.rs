@@ -148,7 +148,7 @@ impl Exporter<'_> {
         let (mut cursor, mut progress) = (None, Progress::new());
         loop {
             let mut call = Call::get(["v1", "executions"]).query(filter, Some(value)).query("limit", Some(PAGE_SIZE));
-            for (name, value) in &self.options.attributes {
+            for (name, value) in super::list::attribute_filters(&self.options.attributes) {
                 call = call.query(format!("attr.{name}"), Some(value));
             }
             let call = call.query("workflow", self.options.workflow.as_ref()).query("cursor", cursor);

@@ -20,9 +20,9 @@ pub(crate) struct List {
     /// or use commas, to match any of several. `continued` is accepted, but normally matches nothing.
     #[arg(long, value_delimiter = ',')]
     status: Vec<String>,
-    /// Filter by workflow name.
+    /// Filter by workflow name. Repeat it to match any of several.
     #[arg(long, value_name = "NAME")]
-    workflow: Option<String>,
+    workflow: Vec<String>,
     /// Filter by workflow version.
     #[arg(long)]
     version: Option<String>,
@@ -38,8 +38,8 @@ pub(crate) struct List {
     /// Only executions with a suspended step, which waits for an operator to redrive or cancel it.
     #[arg(long)]
     attention: bool,
-    /// Filter by attribute value; if repeated, all must match. To compare, end the name with .gt, .gte, .lt, .lte or
-    /// .prefix, as in `amount.gt=100`.
+    /// Filter by attribute value. All names must match, and a repeated name matches any of its values. The name `*`
+    /// stands for any attribute. To compare, end the name with .gt, .gte, .lt, .lte or .prefix, as in `amount.gt=100`.
     #[arg(long = "attr", value_name = "NAME=VALUE", value_parser = attribute)]
     attributes: Vec<(String, String)>,
     /// Only unfinished executions that need an operator, with the reason. Short for `--problem stuck`.
@@ -166,14 +166,15 @@ impl List {
         let mut call = Call::get(["v1", resource])
             .query("status", self.status.first().filter(|_| !has_several))
             .query("statuses", has_several.then(statuses))
-            .query("workflow", self.workflow.as_ref())
+            .query("workflow", self.workflow.first().filter(|_| self.workflow.len() == 1))
+            .query("workflows", (self.workflow.len() > 1).then(|| self.workflow.join(",")))
             .query("version", self.version.as_ref())
             .query("schedule", self.schedule.as_ref())
             .query("since", self.since.as_ref())
             .query("until", self.until.as_ref())
             .query("attention", self.attention.then_some("true"))
             .query("limit", limit);
-        for (name, value) in &self.attributes {
+        for (name, value) in attribute_filters(&self.attributes) {
             call = call.query(format!("attr.{name}"), Some(value));
         }
         self.unindexed_filters().into_iter().fold(call, |call, (name, value)| call.query(name, value))
@@ -250,7 +251,8 @@ impl List {
         let limit = self.limit.or(self.all.then_some(PAGE_SIZE_MAX));
         let response = self.page(report, self.cursor.as_ref(), limit).await?;
         output.warnings_of(&response);
-        let compares = self.attributes.iter().any(|(name, _)| name.contains('.'));
+        let compares = self.workflow.len() > 1
+            || attribute_filters(&self.attributes).iter().any(|(name, _)| name.contains(['.', '*']));
         if !self.all && !compares && self.unindexed_filters().iter().all(|(_, value)| value.is_none()) {
             match self.remote.output {
                 OutputFormat::Table => self.show(response.read()?, report, output)?,
@@ -284,6 +286,20 @@ pub(super) fn attribute(text: &str) -> Result<(String, String), String> {
     let pair = text.split_once('=').filter(|(name, _)| !name.is_empty());
     let (name, value) = pair.ok_or("expected NAME=VALUE, for example customer=c1")?;
     Ok((name.to_owned(), value.to_owned()))
+}
+
+/// Joins the values of a repeated name into one list.
+pub(super) fn attribute_filters(given: &[(String, String)]) -> Vec<(String, String)> {
+    let mut filters = Vec::new();
+    for (index, (name, value)) in given.iter().enumerate() {
+        let values = Vec::from_iter(given.iter().filter(|(other, _)| other == name).map(|(_, value)| value));
+        if values.len() == 1 || name.contains('.') {
+            filters.push((name.clone(), value.clone()));
+        } else if given[..index].iter().all(|(earlier, _)| earlier != name) {
+            filters.push((format!("{name}.in"), serde_json::json!(values).to_string()));
+        }
+    }
+    filters
 }
 
 /// Formats attributes as `customer=c1 total=12`.

@@ -4,6 +4,7 @@ pub(crate) mod batch;
 pub(crate) mod batches;
 mod bulk;
 pub(crate) mod cancel;
+pub(crate) mod changes;
 mod correction;
 pub(crate) mod delete;
 pub(crate) mod effects;

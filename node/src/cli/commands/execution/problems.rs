@@ -47,6 +47,7 @@ const REMEDIES: [(&str, &str); 15] = [
 #[derive(Deserialize)]
 struct Response {
     groups: Vec<Group>,
+    expected_failures: Option<Group>,
     unreachable_nodes: Vec<u64>,
     #[serde(default)]
     other_stalls: Vec<StalledWork>,
@@ -99,6 +100,7 @@ struct Cause {
 pub(super) struct Problem {
     pub(super) kind: String,
     pub(super) message: String,
+    error_code: Option<String>,
     pub(super) since_ms: u64,
 }
 
@@ -127,8 +129,9 @@ pub(super) fn note_remedies(output: &mut Output, was_found: impl Fn(&str) -> boo
 }
 
 fn print(output: &mut Output, response: Response) {
-    let Response { groups, unreachable_nodes, other_stalls, limit_backlogs, unavailable_shards, read_only_shards } =
-        response;
+    let Response {
+        groups, unreachable_nodes, other_stalls, limit_backlogs, unavailable_shards, read_only_shards, ..
+    } = response;
     let headings = ["PROBLEM", "COUNT", "WORKFLOW", "OLDEST", "SINCE", "WHY"];
     let all = groups.iter().flat_map(rows).chain(other_stalls.iter().map(stall_row));
     let none = if unavailable_shards.is_empty() { "no problems found" } else { "no problems in the available shards" };
@@ -149,6 +152,10 @@ fn print(output: &mut Output, response: Response) {
         output.note(format_args!(
             "waiting for the limit {limit}: {count}{more} of {workflow}; {execution_id} since {since}"
         ));
+    }
+    for Cause { workflow, count, problem, .. } in response.expected_failures.iter().flat_map(|group| &group.causes) {
+        let code = problem.error_code.as_deref().unwrap_or_default();
+        output.note(format_args!("expected, and so no problem: {count} of {workflow} failed with {code}"));
     }
     for node in unreachable_nodes {
         output.note(format_args!("node {node} did not respond, so its workers are not counted"));

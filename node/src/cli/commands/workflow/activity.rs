@@ -1,5 +1,7 @@
 //! `orbit activity WORKFLOW`: starts, failures and durations over time.
 
+use std::collections::BTreeMap;
+
 use orbit_client::{Call, Client};
 use serde::Deserialize;
 
@@ -17,6 +19,9 @@ pub(crate) struct Activity {
     /// The period that ends now.
     #[arg(long, default_value = "day", value_parser = ["hour", "day", "week", "month"])]
     period: String,
+    /// Show the failures by error code instead.
+    #[arg(long)]
+    by_error: bool,
     #[command(flatten)]
     remote: Remote,
 }
@@ -36,6 +41,10 @@ struct Interval {
     failed: u64,
     #[serde(default)]
     cancelled: u64,
+    #[serde(default)]
+    expected_failures: u64,
+    #[serde(default)]
+    failures_by_code: BTreeMap<String, u64>,
     failed_attempts: u64,
     duration_p50_ms: Option<u64>,
     duration_p95_ms: Option<u64>,
@@ -56,12 +65,23 @@ impl RemoteCommand for Activity {
         let call = Call::get(["v1", "workflows", &self.workflow, "activity"]).query("period", Some(&self.period));
         // An older node takes `activity` for a version, and refuses the parameter.
         let response = client.send(&call).await.map_err(|error| Error::from(error).with_upgrade_hint("period"))?;
-        self.remote.show(&response, output, print)
+        self.remote.show(&response, output, if self.by_error { print_errors } else { print })
     }
+}
+
+fn print_errors(output: &mut Output, response: Response) {
+    let mut rows = Vec::new();
+    for Interval { start_ms, failures_by_code, .. } in response.intervals {
+        rows.extend(
+            failures_by_code.into_iter().map(|(code, count)| vec![time::seconds(start_ms), count.to_string(), code]),
+        );
+    }
+    table::print(output, &["FROM", "FAILED", "ERROR"], rows, "No failures in this period.");
 }
 
 fn print(output: &mut Output, Response { interval_ms, intervals, deployments }: Response) {
     let mut rows = Vec::new();
+    let has_expected = intervals.iter().any(|interval| interval.expected_failures > 0);
     for interval in intervals {
         let span = interval.start_ms..interval.start_ms.saturating_add(interval_ms);
         let deployed = deployments.iter().filter(|one| span.contains(&one.deployed_at_ms));
@@ -73,12 +93,24 @@ fn print(output: &mut Output, Response { interval_ms, intervals, deployments }: 
             let mut row = vec![time::seconds(interval.start_ms)];
             row.extend(counts.map(|count| count.to_string()));
             row.push(cancelled.map(|count| count.to_string()).unwrap_or_default());
+            row.push(if has_expected { interval.expected_failures.to_string() } else { String::new() });
             let durations = [interval.duration_p50_ms, interval.duration_p95_ms];
             row.extend(durations.map(|ms| ms.map(workflow::case::duration).unwrap_or_default()));
             row.push(versions.join(", "));
             rows.push(row);
         }
     }
-    let headings = ["FROM", "STARTED", "COMPLETED", "FAILED", "FAILED ATTEMPTS", "CANCELLED", "P50", "P95", "DEPLOYED"];
+    let headings = [
+        "FROM",
+        "STARTED",
+        "COMPLETED",
+        "FAILED",
+        "FAILED ATTEMPTS",
+        "CANCELLED",
+        "EXPECTED FAILURES",
+        "P50",
+        "P95",
+        "DEPLOYED",
+    ];
     table::print(output, &headings, rows, "No activity in this period.");
 }
