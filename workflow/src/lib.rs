@@ -30,7 +30,7 @@
 //! # Run
 //!
 //! - [`decide`]: the language rules, which derive the next events from a state
-//! - `attributes`: the updates of mutable attributes
+//! - `attributes`: the types and updates of attributes
 //! - `ledger`: the effects of a run on the outside world, and those that need an operator
 //! - [`command`]: external commands and their results, including migration to another definition
 //!

@@ -3,10 +3,12 @@
 
 use std::sync::Arc;
 
+use orbit_wire::engine::ActivityRow;
+
 use super::commit_batch::Effects;
 use super::{ExecutionActorState, Input, Request, ShardMsg};
 use crate::context::FinalState;
-use crate::storage::activity;
+use crate::format;
 use crate::storage::index::Change;
 use crate::storage::read::{self, state::RunView};
 
@@ -63,7 +65,7 @@ impl ExecutionActorState {
         }
         for measurements in effects.measurements {
             if let Some((workflow, counts)) = measurements.activity() {
-                let counts = activity::storable(counts, self.context.formats.current());
+                let counts = storable(counts, self.context.formats.current());
                 self.context.activity.add(workflow, self.context.group.now_ms(), &counts);
             }
             self.context.telemetry.metrics.record(measurements);
@@ -87,4 +89,15 @@ impl ExecutionActorState {
         let view = RunView { run, record, state, definition, more: false };
         read::show(&self.id, &view, || Ok(state.units.len() as u64)).ok().map(Arc::new)
     }
+}
+
+/// Drops the counts that a cluster format lacks.
+fn storable(mut row: ActivityRow, format: u32) -> ActivityRow {
+    if format < format::CANCEL_COUNTS {
+        row.cancelled = 0;
+    }
+    if format < format::BUSINESS_STATE {
+        row.failures_by_code.clear();
+    }
+    row
 }

@@ -55,9 +55,16 @@ impl Router {
         self.formats.allows(format::CHANGE_FEED)?;
         let mut cursor = Cursor::decode(cursor, cluster, self.shard_count())?;
         let until = Instant::now() + wait;
+        let mut outage_ends = None;
         loop {
             let began = Instant::now();
             let pages = self.read_shards(&cursor, filter, limit).await?;
+            if pages.is_empty() {
+                // This node may be cut off, so the client must try another one.
+                self.shard_at(0).await_retry(&mut outage_ends).await?;
+                continue;
+            }
+            outage_ends = None;
             let page = merge(&mut cursor, pages, limit);
             if !page.changes.is_empty() || page.has_more || Instant::now() >= until {
                 return Ok(page);

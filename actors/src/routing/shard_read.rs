@@ -103,7 +103,7 @@ impl ShardClient {
 
     /// Waits before a retry. The deadline is set at the first failure, so that even a read that failed after a long
     /// time is retried.
-    async fn await_retry(&self, until: &mut Option<Instant>) -> Result<()> {
+    pub(crate) async fn await_retry(&self, until: &mut Option<Instant>) -> Result<()> {
         let until = *until.get_or_insert_with(|| Instant::now() + self.router.peers.leader_timeout());
         self.wait_for_leader(until).await
     }

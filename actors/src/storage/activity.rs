@@ -13,7 +13,6 @@ use orbit_wire::engine::ActivityRow;
 use super::table;
 use crate::error::{Code, Error, Result};
 use crate::failure::of_storage;
-use crate::format;
 
 const ACTIVITY: Table = table::table(26);
 const MINUTE_MS: u64 = 60_000;
@@ -95,17 +94,6 @@ pub(crate) fn add(sum: &mut ActivityRow, more: &ActivityRow) {
     for (duration_ms, count) in &more.durations {
         *sum.durations.entry(*duration_ms).or_default() += count;
     }
-}
-
-/// Drops the counts that a cluster format lacks.
-pub(crate) fn storable(mut row: ActivityRow, format: u32) -> ActivityRow {
-    if format < format::CANCEL_COUNTS {
-        row.cancelled = 0;
-    }
-    if format < format::BUSINESS_STATE {
-        row.failures_by_code.clear();
-    }
-    row
 }
 
 /// The new content of a slot. `None` if a later interval has taken it, unless that came from a clock that was ahead.

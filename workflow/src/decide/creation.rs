@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use super::facts::Facts;
 use super::{EVENT_BYTES_MAX, StartScope, violation};
+use crate::attributes::typed;
 use crate::contract::ValueFault;
 use crate::definition::extras::LoadedDefinition;
-use crate::definition::{AttributeKind, Definition};
+use crate::definition::Definition;
 use crate::event::TaskError;
 use crate::expression::Standalone;
 use crate::size_limit::SizeLimit;
@@ -123,26 +124,4 @@ pub fn restore_digits(result: Payload, input: &Payload) -> Result<Payload, Strin
     let results = [result];
     let sources = [Source { name: "input".to_owned(), payload: input.clone() }];
     Digits::find(&results, &sources, Strings::Parsed).restore(&results[0])
-}
-
-pub(crate) fn typed(kind: AttributeKind, value: Value, rules: u32) -> Result<Value, String> {
-    let fits = match (kind, &value) {
-        (_, Value::Null) => true,
-        (AttributeKind::String, value) => value.as_str().is_some(),
-        (AttributeKind::Integer | AttributeKind::Time, Value::Int(_)) => true,
-        (AttributeKind::Number, Value::Int(_) | Value::Double(_)) => true,
-        (AttributeKind::Boolean, value) => value.as_bool().is_some(),
-        _ => false,
-    };
-    let expected = match kind {
-        _ if fits => return Ok(value),
-        // Older rules keep their message, which a replay compares.
-        _ if rules < 3 => "",
-        AttributeKind::Time => ": a `time` is a whole number of ms since 1970; convert RFC 3339 text with timestamp(…)",
-        AttributeKind::String => ": a `string`; convert it with string(…)",
-        AttributeKind::Integer => ": an `integer`",
-        AttributeKind::Number => ": a `number`",
-        AttributeKind::Boolean => ": a `boolean`",
-    };
-    Err(format!("the attribute is {}, declared otherwise{expected}", value.kind()))
 }

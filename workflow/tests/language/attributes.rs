@@ -34,7 +34,8 @@ fn step_may_set_only_mutable_attributes_to_their_type() {
 #[test]
 fn update_sets_and_clears_attributes_or_fails_as_a_whole() {
     let steps = with(
-        "{id: a, set_attributes: {stage: null, due: 5}}, {id: b, after: [a], set_attributes: {due: 6, stage: '${input.to}'}}",
+        "{id: a, set_attributes: {stage: null, due: 5}},
+         {id: b, after: [a], set_attributes: {due: 6, stage: '${input.to}'}}",
     );
     shows(&steps, "input: {to: done}, expect: {status: completed, attributes: {owner: x, stage: done, due: 6}}");
     shows(

@@ -157,9 +157,13 @@ mod tests {
         }
 
         #[test]
-        fn list_matches_exactly_its_values(values in proptest::collection::vec("[a,\"\\\\é]{0,3}", 1..4), text in "[a,]{0,2}") {
+        fn list_matches_exactly_its_values(
+            values in proptest::collection::vec("[a,\"\\\\é]{0,3}", 1..4),
+            text in "[a,]{0,2}",
+        ) {
             let attributes = [("s".to_owned(), Value::from(text.as_str()))].into();
-            let holds = |key| Comparison::parse(key, &serde_json::json!(values).to_string()).unwrap().matches(&attributes);
+            let list = serde_json::json!(values).to_string();
+            let holds = |key| Comparison::parse(key, &list).unwrap().matches(&attributes);
             assert_eq!(["s.in", "*.in", "t.in"].map(holds), [values.contains(&text), values.contains(&text), false]);
         }
 
