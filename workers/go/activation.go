@@ -58,6 +58,8 @@ type activation struct {
 	cursor  uint64
 	// update is the request in flight that has entries or has reserved slots.
 	update *workerpb.UpdateFunctionRequest
+	// isPrefetching means that update asks for a step without a reserved slot.
+	isPrefetching bool
 	// A poll without slots does not return when an inline step is scheduled, so one of each kind can be open.
 	pollsResults, pollsTasks bool
 	// isPaused means that the node has applied no entry of the last update.
@@ -70,6 +72,10 @@ type activation struct {
 	// bodies has the inline steps whose handlers have not returned. The value is false after a cancel.
 	bodies   map[*delivery]bool
 	returned []returnedBody
+	// queuedBodies counts the prefetched bodies that have no slot yet.
+	queuedBodies int
+	// slowestBody is nil until a body has run.
+	slowestBody *time.Duration
 	// slots is its share of the session's running count.
 	slots          int
 	idle, slotWait *list.Element
@@ -208,7 +214,7 @@ func (a *activation) advance() {
 	}
 	switch {
 	case a.state != running:
-		a.occupy(len(a.bodies))
+		a.occupy(a.bodySlots())
 	case a.replay.HasTurn():
 		a.runCode()
 	default:
@@ -222,6 +228,8 @@ var stalled = &replay.Fault{
 	Message: "all slots of the worker are held by handlers that ignore their timeout or cancellation; make them " +
 		"obey their context, and restart the worker",
 }
+
+func (a *activation) bodySlots() int { return len(a.bodies) - a.queuedBodies }
 
 func (a *activation) occupy(slots int) {
 	if slots != a.slots {
@@ -260,6 +268,8 @@ func (a *activation) onCancel(d *delivery) {
 	a.handle(func() {
 		if d == a.delivery {
 			a.leave("restart")
+		} else if d.prefetched != nil {
+			a.host.stopPrefetched(d)
 		} else if a.bodies[d] {
 			// The body may ignore its cancellation, so the step's result or retry must come from a poll.
 			a.bodies[d] = false
@@ -331,6 +341,9 @@ func (a *activation) end() {
 	}
 	a.entries = nil
 	a.delivery.cancel()
+	if a.host.activations[a] && a.slowestBody != nil {
+		a.host.prefetcher.recordEnd(a.function, *a.slowestBody)
+	}
 	delete(a.host.activations, a)
 	a.closeReplay()
 	a.endTurn() // The code may never yield.

@@ -27,6 +27,11 @@ func (a *activation) onResponse(
 	request *workerpb.UpdateFunctionRequest, response *workerpb.UpdateFunctionResponse, bodies []*delivery,
 ) {
 	var applied []replay.Entry
+	isPrefetch := request == a.update && a.isPrefetching
+	if isPrefetch {
+		a.isPrefetching = false
+		a.host.prefetcher.requests--
+	}
 	switch {
 	case request == a.update:
 		count := min(int(response.Applied), len(a.entries))
@@ -41,7 +46,7 @@ func (a *activation) onResponse(
 		a.pollsResults = false
 	}
 	for _, body := range bodies {
-		a.runBody(body)
+		a.runBody(body, isPrefetch)
 	}
 	switch {
 	case a.state == ended:
@@ -72,7 +77,7 @@ func (a *activation) onProgress(request *workerpb.UpdateFunctionRequest, respons
 	a.needsSlots = response.HasReadySteps && (len(response.Tasks) > 0 || request.FreeSlots == 0)
 }
 
-func (a *activation) runBody(d *delivery) {
+func (a *activation) runBody(d *delivery, isPrefetched bool) {
 	s := a.host.session
 	var body *replay.Body
 	if a.replay != nil {
@@ -85,10 +90,18 @@ func (a *activation) runBody(d *delivery) {
 	}
 	a.bodies[d] = true
 	a.replay.SetRunning(d.task.StepID, true)
-	s.enqueue(d, body.Handler.(rawHandler).intercepted(s.interceptors), body.Input, a.limits)
+	handler := body.Handler.(rawHandler).intercepted(s.interceptors)
+	if isPrefetched {
+		a.host.prefetcher.push(prefetchedBody{d, handler, body.Input})
+	} else {
+		s.enqueue(d, handler, body.Input, a.limits)
+	}
 }
 
-func (a *activation) onBodyReturned(d *delivery, r result) {
+func (a *activation) onBodyReturned(d *delivery, r result, duration time.Duration) {
+	if d.returned != nil && (a.slowestBody == nil || duration > *a.slowestBody) {
+		a.slowestBody = &duration
+	}
 	a.handle(func() { a.returned = append(a.returned, returnedBody{d, r}) })
 }
 
@@ -120,7 +133,7 @@ func (a *activation) demand() (count int, only []string) {
 // grantSlots returns the slots that the activation may ask for. If there are none, it is woken when one is free.
 func (a *activation) grantSlots(wanted int) uint32 {
 	h := a.host
-	granted := max(0, min(wanted, h.session.Slots-h.session.running+a.slots-len(a.bodies)))
+	granted := max(0, min(wanted, h.session.Slots-h.session.running+a.slots-a.bodySlots()))
 	if wanted > 0 && granted == 0 && a.slotWait == nil {
 		a.slotWait = h.slotWaiters.PushBack(a)
 	} else if granted > 0 {
@@ -141,6 +154,10 @@ func (a *activation) sendUpdate() {
 	request := &workerpb.UpdateFunctionRequest{Entries: a.firstEntries(), Only: only}
 	if a.isPaused {
 		request.WaitMs = pollMs
+	} else if count == 1 && !a.replay.HasTimedBodies() && a.host.mayPrefetch(a.function) {
+		request.FreeSlots, a.isPrefetching = 1, true
+		a.host.prefetcher.requests++
+		unlist(&a.host.slotWaiters, &a.slotWait)
 	} else {
 		request.FreeSlots = a.grantSlots(count)
 	}
@@ -188,8 +205,11 @@ func (a *activation) waitOrPark() {
 	case a.idle == nil:
 		a.idle, a.idleSince = h.idle.PushBack(a), time.Now()
 	}
-	slots := len(a.bodies) + int(a.update.GetFreeSlots())
-	if !canPark && a.slotWait == nil && len(h.activations) > maxActivations {
+	slots := a.bodySlots()
+	if !a.isPrefetching {
+		slots += int(a.update.GetFreeSlots())
+	}
+	if !canPark && a.slotWait == nil && a.queuedBodies == 0 && len(h.activations) > maxActivations {
 		slots = max(slots, 1) // No further activation arrives for it.
 	}
 	a.occupy(slots)

@@ -35,6 +35,7 @@ type functionHost struct {
 	awake       []*activation
 	// idle and slotWaiters list activations, oldest first.
 	idle, slotWaiters list.List
+	prefetcher        prefetcher
 	updates           map[uint64]*update
 	lastRequestID     uint64
 	handovers         map[handover]int
@@ -53,6 +54,7 @@ func newFunctionHost(s *session, w *Worker) *functionHost {
 	h := &functionHost{
 		session: s, definitions: w.functions, limits: w.limits.withDefaults(), options: w.replayOptions(),
 		activations: map[*activation]bool{}, updates: map[uint64]*update{}, handovers: map[handover]int{},
+		prefetcher: prefetcher{bodyTimes: map[*function]time.Duration{}},
 	}
 	if len(h.definitions) > 0 {
 		h.options.BuildID = replay.Hash(os.Getenv("ORBIT_BUILD_ID") + " " + executableDigest())[:16]
@@ -102,6 +104,8 @@ func (h *functionHost) advance() {
 		h.awake = h.awake[:0]
 		if h.idle.Len() > h.limits.MaxIdle {
 			h.idle.Front().Value.(*activation).park()
+		} else if h.prefetcher.queue.Len() > 0 && h.session.running < h.session.Slots {
+			h.startPrefetched()
 		} else if h.slotWaiters.Len() > 0 && h.session.running < h.session.Slots {
 			a := h.slotWaiters.Front().Value.(*activation)
 			unlist(&h.slotWaiters, &a.slotWait)
@@ -129,7 +133,7 @@ func (h *functionHost) sweep() {
 		a.park()
 	}
 	s, overdue := h.session, 0
-	if h.slotWaiters.Len() > 0 && s.executing >= s.Slots {
+	if h.slotWaiters.Len()+h.prefetcher.queue.Len() > 0 && s.executing >= s.Slots {
 		for _, d := range s.held {
 			if d.isOverdue() {
 				overdue++
@@ -139,6 +143,7 @@ func (h *functionHost) sweep() {
 	if overdue < s.Slots {
 		h.stalledSince, h.isStalled = time.Now(), false
 	} else if h.isStalled = time.Since(h.stalledSince) > stalledAfter; h.isStalled {
+		h.abandonPrefetched()
 		h.wakeAll()
 	}
 }

@@ -137,7 +137,8 @@ func (s *session) flush() {
 		return
 	}
 	message := &workerpb.WorkerMessage{Receipts: st.receipts}
-	if free := s.Slots - s.running - st.credit; free > 0 && !s.stopping && !s.dialer.active {
+	free := s.Slots + s.functions.extraOffers() - s.running - st.credit
+	if free > 0 && !s.stopping && !s.dialer.active {
 		message.Slots = uint32(free)
 		st.credit += free
 	}

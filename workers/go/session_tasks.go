@@ -1,6 +1,7 @@
 package orbit
 
 import (
+	"container/list"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,8 @@ type delivery struct {
 	delayReason       string // The last one that was logged.
 	// owner is set for an activation and for its inline steps. It counts their slots.
 	owner *activation
+	// prefetched is its place among the bodies that wait for a slot.
+	prefetched *list.Element
 }
 
 func (s *session) accept(task *workerpb.Task) {
@@ -155,7 +158,7 @@ func (d *delivery) cancelByNode() {
 func (s *session) addRunning(change int) {
 	s.running += change
 	if s.Hooks.Slots != nil {
-		s.Hooks.Slots(s.running, s.Slots)
+		s.Hooks.Slots(min(s.running, s.Slots), s.Slots)
 	}
 }
 
@@ -181,7 +184,7 @@ func (s *session) finished(d *delivery, r result, duration time.Duration) {
 		s.Hooks.TaskFinished(d.task, duration, code)
 	}
 	if d.owner != nil {
-		d.owner.onBodyReturned(d, r)
+		d.owner.onBodyReturned(d, r, duration)
 	} else {
 		s.report(d, r)
 	}
