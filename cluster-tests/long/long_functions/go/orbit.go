@@ -12,9 +12,6 @@ import (
 	"orbit-sdk/orbit"
 )
 
-// slots exceeds the callers, because Restate's SDK has no limit.
-const slots = 128
-
 var parks atomic.Int64
 
 func echo(_ context.Context, value payload) (payload, error) { return value, nil }
@@ -44,7 +41,7 @@ func counters(w http.ResponseWriter, request *http.Request) {
 }
 
 func serveOrbit(listen, node string) error {
-	ctx, worker := context.Background(), orbit.NewWorker(node, orbit.WorkerOptions{Slots: slots})
+	ctx, worker := context.Background(), orbit.NewWorker(node, orbit.WorkerOptions{})
 	client, err := orbit.NewClient(node, orbit.ClientOptions{})
 	if err != nil {
 		return err
