@@ -30,6 +30,8 @@ type ClientOptions struct {
 	Credentials Credentials
 	// RetryFor limits the retries of a request after a transient error. The default is 30 s; negative means none.
 	RetryFor time.Duration
+	// Blobs keeps large and binary fields in a store.
+	Blobs *Blobs
 }
 
 // Client starts and controls executions. It is safe for concurrent use.
@@ -40,6 +42,7 @@ type Client struct {
 	current      atomic.Int32
 	closed       atomic.Bool
 	retryFor     time.Duration
+	blobs        *Blobs
 }
 
 // NewClient returns a client for comma-separated gRPC addresses of the form host:port. It connects on first use.
@@ -48,8 +51,15 @@ func NewClient(addresses string, options ClientOptions) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := options.Blobs.validate(); err != nil {
+		return nil, err
+	}
 	warnIfUnitless(slog.Default(), "RetryFor", options.RetryFor)
-	return newClient(n, options.RetryFor)
+	c, err := newClient(n, options.RetryFor)
+	if err == nil {
+		c.blobs = options.Blobs
+	}
+	return c, err
 }
 
 func newClient(n nodes, retryFor time.Duration) (*Client, error) {
@@ -150,7 +160,7 @@ func (c *Client) start(
 func (c *Client) startWithState(
 	ctx context.Context, request *apipb.StartExecutionRequest, input any, options StartOptions,
 ) (*Execution, *apipb.ExecutionState, error) {
-	data, err := payload(input)
+	data, err := c.payload(ctx, input)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -190,8 +200,9 @@ type SignalWithStartOptions struct {
 func (c *Client) SignalWithStart(
 	ctx context.Context, workflow string, input any, options SignalWithStartOptions,
 ) (*Execution, error) {
-	start, inputErr := (&SignalStart{workflow, input, options.Version, options.Priority, options.FairnessKey}).message()
-	value, valueErr := payload(options.Payload)
+	signalStart := &SignalStart{workflow, input, options.Version, options.Priority, options.FairnessKey}
+	start, inputErr := signalStart.message(ctx, c)
+	value, valueErr := c.payload(ctx, options.Payload)
 	if err := errors.Join(inputErr, valueErr); err != nil {
 		return nil, err
 	}

@@ -72,7 +72,7 @@ type DeferredResult struct {
 
 // CompleteDeferred completes the task of a completion token. Repeating the call is safe. An unknown token is NOT_FOUND.
 func (c *Client) CompleteDeferred(ctx context.Context, token string, output any) (DeferredResult, error) {
-	data, err := encodeLossless(output)
+	data, err := c.blobs.Save(ctx, output)
 	if err != nil {
 		return DeferredResult{}, err
 	}

@@ -30,7 +30,7 @@ func (e *Execution) Signal(ctx context.Context, name string, value any) error {
 
 // SignalOnce sends a signal unless one with the same dedupID was sent before.
 func (e *Execution) SignalOnce(ctx context.Context, name string, value any, dedupID string) error {
-	data, err := payload(value)
+	data, err := e.client.payload(ctx, value)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func (e *Execution) Query(ctx context.Context, name string, target any) error {
 	if len(response.Omitted) > 0 {
 		return &RequestError{Code: "PAYLOAD_TOO_LARGE", Message: "the value of query " + name + " is too large"}
 	}
-	return decode(response.Value, target)
+	return e.client.blobs.Load(ctx, response.Value, target)
 }
 
 // Cancel asks the execution to stop and run its compensations. It does not wait for them.
@@ -108,12 +108,12 @@ func (e *Execution) output(ctx context.Context, final *apipb.ExecutionState, tar
 		return nil
 	}
 	if !slices.Contains(state.Omitted, "output") {
-		return decode(state.Output, target)
+		return e.client.blobs.Load(ctx, state.Output, target)
 	}
 	request := &apipb.GetPayloadRequest{ExecutionId: e.ID, Run: &final.Summary.Run}
 	var response apipb.GetPayloadResponse
 	if err := e.client.call(ctx, apipb.PayloadService_GetOutput_FullMethodName, request, &response); err != nil {
 		return fmt.Errorf("reading a large or hidden output, which needs Orbit 0.5 or later: %w", err)
 	}
-	return decode(response.Payload, target)
+	return e.client.blobs.Load(ctx, response.Payload, target)
 }

@@ -68,8 +68,8 @@ func (e *Execution) RedriveWith(ctx context.Context, options RedriveOptions, cor
 	if options.Steps != nil && len(options.Steps) == 0 {
 		return errors.New("orbit: Steps is empty; pass nil to redrive all eligible units")
 	}
-	data, outputErr := payload(options.Output)
-	input, inputErr := payload(correction.Input)
+	data, outputErr := e.client.payload(ctx, options.Output)
+	input, inputErr := e.client.payload(ctx, correction.Input)
 	if err := errors.Join(outputErr, inputErr); err != nil {
 		return err
 	}

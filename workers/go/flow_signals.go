@@ -31,7 +31,7 @@ func (signal Signal[T]) describeWait(s *settings) error {
 }
 
 func decodeSignal[T any](wait *replay.Future, result *replay.Result) (payload T, _ error) {
-	if err := decode(result.Payload, &payload); err != nil {
+	if err := decodeInFunction(result.Payload, &payload); err != nil {
 		message := fmt.Sprintf("the signal of %s does not fit its type: %v", wait, err)
 		e := &StepError{Step: result.Step, isBadSignal: true}
 		e.Failure = Failure{Code: "INVALID_INPUT", Message: message, origin: e}

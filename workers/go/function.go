@@ -41,7 +41,7 @@ func Function[In, Out any](
 		f := &Flow{replay: r, function: fn}
 		return f.run(func() (any, error) {
 			var input In
-			if err := decode(r.Input, &input); err != nil {
+			if err := decodeInFunction(r.Input, &input); err != nil {
 				return nil, Fail("INVALID_INPUT", err)
 			}
 			return code(f, input)

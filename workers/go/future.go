@@ -81,7 +81,7 @@ func (u *Future[T]) decode(data []byte) (value T) {
 	if _, isIgnored := any(value).(struct{}); isIgnored {
 		return value
 	}
-	if err := decode(data, &value); err != nil {
+	if err := decodeInFunction(data, &value); err != nil {
 		u.flow.replay.Misuse("the result of %s does not fit its type: %v", u.inner, err)
 	}
 	return value

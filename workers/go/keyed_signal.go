@@ -34,7 +34,7 @@ type KeyedSignal struct {
 func (c *Client) SignalByKey(
 	ctx context.Context, workflow, signal, key string, value any, options SignalByKeyOptions,
 ) (KeyedSignal, error) {
-	data, err := payload(value)
+	data, err := c.payload(ctx, value)
 	if err != nil {
 		return KeyedSignal{}, err
 	}

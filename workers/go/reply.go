@@ -31,11 +31,11 @@ type SignalStart struct {
 	FairnessKey string
 }
 
-func (s *SignalStart) message() (*apipb.SignalStart, error) {
+func (s *SignalStart) message(ctx context.Context, c *Client) (*apipb.SignalStart, error) {
 	if s == nil {
 		return nil, nil
 	}
-	input, err := payload(s.Input)
+	input, err := c.payload(ctx, s.Input)
 	return &apipb.SignalStart{
 		Workflow: s.Workflow, Version: optional(s.Version), Input: input,
 		Priority: optional(s.Priority), FairnessKey: optional(s.FairnessKey),
@@ -67,8 +67,8 @@ func (e *ReplyTimeoutError) Unwrap() error { return e.cause }
 // SignalAndWait sends a signal and decodes its reply into target, which may be nil.
 // It returns a [SignalUnansweredError] if no reply can follow, and a [ReplyTimeoutError] if ctx ends first.
 func (e *Execution) SignalAndWait(ctx context.Context, name string, value, target any, options ReplyOptions) error {
-	start, inputErr := options.Start.message()
-	data, valueErr := payload(value)
+	start, inputErr := options.Start.message(ctx, e.client)
+	data, valueErr := e.client.payload(ctx, value)
 	if err := errors.Join(inputErr, valueErr); err != nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (e *Execution) SignalAndWait(ctx context.Context, name string, value, targe
 	case target == nil:
 		return nil
 	}
-	return decode(response.Reply, target)
+	return e.client.blobs.Load(ctx, response.Reply, target)
 }
 
 func (e *Execution) sendAndWait(

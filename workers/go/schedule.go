@@ -69,7 +69,7 @@ func (c *Client) ListSchedules(ctx context.Context, workflow string) iter.Seq2[*
 func (s *Schedule) Create(
 	ctx context.Context, workflow string, input any, options ScheduleOptions,
 ) (*ScheduleState, error) {
-	data, err := payload(input)
+	data, err := s.client.payloadWithin(ctx, input, maxScheduleInputBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func (s *Schedule) State(ctx context.Context) (*ScheduleState, error) {
 
 // Update changes some settings. It affects only later occurrences.
 func (s *Schedule) Update(ctx context.Context, update ScheduleUpdate) (*ScheduleState, error) {
-	data, err := payload(update.Input)
+	data, err := s.client.payloadWithin(ctx, update.Input, maxScheduleInputBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -72,6 +72,7 @@ func (s *session) hold(task *workerpb.Task, l limits) *delivery {
 		d.heartbeatInterval = min(d.heartbeatInterval, milliseconds(*task.HeartbeatTimeoutMs)/4)
 	}
 	d.task.ShuttingDown, d.task.logger, d.task.noStackTraces = s.shuttingDown, s.Logger, s.NoStackTraces
+	d.task.blobs = s.Blobs
 	d.task.deferral.client, d.task.deferral.taskToken = s.client, task.Token
 	if task.TimeoutMs != nil {
 		d.ctx, d.cancel = context.WithTimeout(s.ctx, milliseconds(*task.TimeoutMs))
@@ -103,7 +104,7 @@ func (s *session) enqueue(d *delivery, handler rawHandler, input []byte, l limit
 		s.executing++
 		d.returned = make(chan struct{})
 		started := time.Now()
-		go handler.invoke(d.ctx, d.task, input, func(output []byte, failure *Failure) {
+		go s.Blobs.around(handler).invoke(d.ctx, d.task, input, func(output []byte, failure *Failure) {
 			r := result{output, failure, d.task.deferral.requested.Load()}
 			release()
 			d.cancel()

@@ -35,6 +35,7 @@ type Task struct {
 	logger        *slog.Logger
 	noStackTraces bool
 	deferral      deferral
+	blobs         *Blobs
 
 	mutex      sync.Mutex
 	details    []byte

@@ -30,6 +30,8 @@ type WorkerOptions struct {
 	Hooks  Hooks
 	// NoStackTraces keeps the stack trace of a panic out of the failure's details. It is still logged.
 	NoStackTraces bool
+	// Blobs keeps large and binary fields in a store.
+	Blobs *Blobs
 }
 
 // Hooks report metrics. They are optional, run on the goroutine of [Worker.Run] and must not block.
@@ -86,6 +88,9 @@ func (w *Worker) Run(ctx context.Context) error {
 	}
 	if w.options.Slots < 1 || w.options.Slots > maxSlots {
 		return fmt.Errorf("orbit: Slots must be from 1 to %d, not %d", maxSlots, w.options.Slots)
+	}
+	if err := w.options.Blobs.validate(); err != nil {
+		return err
 	}
 	nodes, err := parseNodes(w.addresses, w.options.Credentials)
 	if err != nil {

@@ -91,6 +91,12 @@ func Step[In, Out any](
 		if data, err = transaction(ctx, data); err != nil {
 			return output, err
 		}
+		if data, err = bridge.LoadBlobs(ctx, data); err != nil {
+			if failure, ok := errors.AsType[*orbit.Failure](err); ok {
+				err = failure.Unknown() // The transaction has committed.
+			}
+			return output, err
+		}
 		if err := bridge.Decode(data, &output); err != nil {
 			return output, orbit.Fail("INVALID_OUTPUT", fmt.Errorf("the stored output: %w", err)).Final().Unknown()
 		}
@@ -109,7 +115,13 @@ func Compensation[Stored, Out any](db Database, body Body[Stored, Out]) Handler 
 		return db.attempt(ctx, work{
 			claim:     beginCompensation,
 			arguments: []any{task.ExecutionID, task.StepID, string(input)},
-			run:       func(tx pgx.Tx, stored []byte) ([]byte, error) { return body.call(ctx, stored, tx) },
+			run: func(tx pgx.Tx, stored []byte) ([]byte, error) {
+				stored, err := bridge.LoadBlobs(ctx, stored)
+				if err != nil {
+					return nil, err
+				}
+				return body.call(ctx, stored, tx)
+			},
 		})
 	}
 }
@@ -130,7 +142,7 @@ func (b Body[In, Out]) call(ctx context.Context, data []byte, tx pgx.Tx) ([]byte
 	if err != nil {
 		return nil, orbit.Fail("INVALID_OUTPUT", fmt.Errorf("%w; rolled back", err)).Final().Unknown()
 	}
-	return data, nil
+	return bridge.SaveBlobs(ctx, data)
 }
 
 // work is the statement that claims a key, and the function that runs if it succeeds.

@@ -8,6 +8,8 @@ var (
 	Encode func(value any) ([]byte, error)
 	// Decode converts a handler's input as a worker does.
 	Decode func(data []byte, target any) error
+	// SaveBlobs and LoadBlobs apply the option Blobs of a handler's worker to a payload. Their errors are failures.
+	SaveBlobs, LoadBlobs func(ctx context.Context, data []byte) ([]byte, error)
 	// IsDeferred reports whether the handler has deferred its task.
 	IsDeferred func(ctx context.Context) bool
 )
