@@ -12,8 +12,8 @@ import (
 )
 
 type payment struct {
-	Cents int    `json:"cents"`
-	Scan  []byte `json:"scan"`
+	Cents int                `json:"cents"`
+	Scan  orbit.Blob[[]byte] `json:"scan,omitzero"`
 }
 
 func debit(ctx context.Context, p payment, tx pgx.Tx) (payment, error) {
@@ -22,11 +22,11 @@ func debit(ctx context.Context, p payment, tx pgx.Tx) (payment, error) {
 	}
 	// The test's standby never confirms this commit, so that the test can break its connection.
 	_, err := tx.Exec(ctx, "SET LOCAL synchronous_commit = on")
-	return payment{p.Cents, []byte{255, 0}}, err
+	return payment{p.Cents, orbit.NewBlob([]byte{255, 0})}, err
 }
 
 func credit(ctx context.Context, p payment, tx pgx.Tx) (any, error) {
-	_, err := tx.Exec(ctx, "SELECT move($1, 1, $2)", fmt.Sprintf("refund %x", p.Scan), p.Cents)
+	_, err := tx.Exec(ctx, "SELECT move($1, 1, $2)", fmt.Sprintf("refund %x", p.Scan.Value()), p.Cents)
 	return nil, err
 }
 
@@ -37,7 +37,8 @@ func serveFunction(address, url string) error {
 	if err != nil {
 		return err
 	}
-	db, worker := orbitpg.Database{Pool: pool}, orbit.NewWorker(address, orbit.WorkerOptions{})
+	blobs := &orbit.Blobs{Store: orbit.FolderStore{Path: "."}}
+	db, worker := orbitpg.Database{Pool: pool}, orbit.NewWorker(address, orbit.WorkerOptions{Blobs: blobs})
 	refund := orbit.HandleTask(worker, "refund", "1.0.0", orbitpg.Compensation(db, credit))
 	regret := orbit.Function(worker, "regret", "1.0.0", func(f *orbit.Flow, p payment) (any, error) {
 		paid, err := orbitpg.Step(f, "debit", db, debit, p, orbit.Compensate(refund)).Get()
