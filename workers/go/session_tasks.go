@@ -1,6 +1,7 @@
 package orbit
 
 import (
+	"container/list"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,8 @@ type delivery struct {
 	delayReason       string // The last one that was logged.
 	// owner is set for an activation and for its inline steps. It counts their slots.
 	owner *activation
+	// prefetched is its place among the bodies that wait for a slot.
+	prefetched *list.Element
 }
 
 func (s *session) accept(task *workerpb.Task) {
@@ -69,6 +72,7 @@ func (s *session) hold(task *workerpb.Task, l limits) *delivery {
 		d.heartbeatInterval = min(d.heartbeatInterval, milliseconds(*task.HeartbeatTimeoutMs)/4)
 	}
 	d.task.ShuttingDown, d.task.logger, d.task.noStackTraces = s.shuttingDown, s.Logger, s.NoStackTraces
+	d.task.blobs = s.Blobs
 	d.task.deferral.client, d.task.deferral.taskToken = s.client, task.Token
 	if task.TimeoutMs != nil {
 		d.ctx, d.cancel = context.WithTimeout(s.ctx, milliseconds(*task.TimeoutMs))
@@ -100,7 +104,7 @@ func (s *session) enqueue(d *delivery, handler rawHandler, input []byte, l limit
 		s.executing++
 		d.returned = make(chan struct{})
 		started := time.Now()
-		go handler.invoke(d.ctx, d.task, input, func(output []byte, failure *Failure) {
+		go s.Blobs.around(handler).invoke(d.ctx, d.task, input, func(output []byte, failure *Failure) {
 			r := result{output, failure, d.task.deferral.requested.Load()}
 			release()
 			d.cancel()
@@ -155,7 +159,7 @@ func (d *delivery) cancelByNode() {
 func (s *session) addRunning(change int) {
 	s.running += change
 	if s.Hooks.Slots != nil {
-		s.Hooks.Slots(s.running, s.Slots)
+		s.Hooks.Slots(min(s.running, s.Slots), s.Slots)
 	}
 }
 
@@ -181,7 +185,7 @@ func (s *session) finished(d *delivery, r result, duration time.Duration) {
 		s.Hooks.TaskFinished(d.task, duration, code)
 	}
 	if d.owner != nil {
-		d.owner.onBodyReturned(d, r)
+		d.owner.onBodyReturned(d, r, duration)
 	} else {
 		s.report(d, r)
 	}
