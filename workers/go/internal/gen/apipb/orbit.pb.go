@@ -9420,6 +9420,7 @@ type ListProblemsResponse struct {
 	AsOfMs            uint64                 `protobuf:"varint,3,opt,name=as_of_ms,json=asOfMs,proto3" json:"as_of_ms,omitempty"`
 	OtherStalls       []*StalledWork         `protobuf:"bytes,4,rep,name=other_stalls,json=otherStalls,proto3" json:"other_stalls,omitempty"`
 	LimitBacklogs     []*LimitBacklog        `protobuf:"bytes,5,rep,name=limit_backlogs,json=limitBacklogs,proto3" json:"limit_backlogs,omitempty"`
+	ExpectedFailures  *ProblemGroup          `protobuf:"bytes,6,opt,name=expected_failures,json=expectedFailures,proto3,oneof" json:"expected_failures,omitempty"`
 	UnavailableShards []uint32               `protobuf:"varint,40,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
 	ReadOnlyShards    []uint32               `protobuf:"varint,41,rep,packed,name=read_only_shards,json=readOnlyShards,proto3" json:"read_only_shards,omitempty"`
 	Warnings          []string               `protobuf:"bytes,42,rep,name=warnings,proto3" json:"warnings,omitempty"`
@@ -9488,6 +9489,13 @@ func (x *ListProblemsResponse) GetOtherStalls() []*StalledWork {
 func (x *ListProblemsResponse) GetLimitBacklogs() []*LimitBacklog {
 	if x != nil {
 		return x.LimitBacklogs
+	}
+	return nil
+}
+
+func (x *ListProblemsResponse) GetExpectedFailures() *ProblemGroup {
+	if x != nil {
+		return x.ExpectedFailures
 	}
 	return nil
 }
@@ -11598,17 +11606,19 @@ func (x *GetActivityResponse) GetDeployments() []*Deployment {
 }
 
 type ActivityInterval struct {
-	state          protoimpl.MessageState `protogen:"open.v1"`
-	StartMs        uint64                 `protobuf:"varint,1,opt,name=start_ms,json=startMs,proto3" json:"start_ms,omitempty"`
-	Started        uint64                 `protobuf:"varint,2,opt,name=started,proto3" json:"started,omitempty"`
-	Completed      uint64                 `protobuf:"varint,3,opt,name=completed,proto3" json:"completed,omitempty"`
-	Failed         uint64                 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
-	FailedAttempts uint64                 `protobuf:"varint,5,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"`
-	DurationP50Ms  *uint64                `protobuf:"varint,6,opt,name=duration_p50_ms,json=durationP50Ms,proto3,oneof" json:"duration_p50_ms,omitempty"`
-	DurationP95Ms  *uint64                `protobuf:"varint,7,opt,name=duration_p95_ms,json=durationP95Ms,proto3,oneof" json:"duration_p95_ms,omitempty"`
-	Cancelled      uint64                 `protobuf:"varint,8,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	StartMs          uint64                 `protobuf:"varint,1,opt,name=start_ms,json=startMs,proto3" json:"start_ms,omitempty"`
+	Started          uint64                 `protobuf:"varint,2,opt,name=started,proto3" json:"started,omitempty"`
+	Completed        uint64                 `protobuf:"varint,3,opt,name=completed,proto3" json:"completed,omitempty"`
+	Failed           uint64                 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
+	FailedAttempts   uint64                 `protobuf:"varint,5,opt,name=failed_attempts,json=failedAttempts,proto3" json:"failed_attempts,omitempty"`
+	DurationP50Ms    *uint64                `protobuf:"varint,6,opt,name=duration_p50_ms,json=durationP50Ms,proto3,oneof" json:"duration_p50_ms,omitempty"`
+	DurationP95Ms    *uint64                `protobuf:"varint,7,opt,name=duration_p95_ms,json=durationP95Ms,proto3,oneof" json:"duration_p95_ms,omitempty"`
+	Cancelled        uint64                 `protobuf:"varint,8,opt,name=cancelled,proto3" json:"cancelled,omitempty"`
+	ExpectedFailures uint64                 `protobuf:"varint,9,opt,name=expected_failures,json=expectedFailures,proto3" json:"expected_failures,omitempty"`
+	FailuresByCode   map[string]uint64      `protobuf:"bytes,10,rep,name=failures_by_code,json=failuresByCode,proto3" json:"failures_by_code,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ActivityInterval) Reset() {
@@ -11697,6 +11707,352 @@ func (x *ActivityInterval) GetCancelled() uint64 {
 	return 0
 }
 
+func (x *ActivityInterval) GetExpectedFailures() uint64 {
+	if x != nil {
+		return x.ExpectedFailures
+	}
+	return 0
+}
+
+func (x *ActivityInterval) GetFailuresByCode() map[string]uint64 {
+	if x != nil {
+		return x.FailuresByCode
+	}
+	return nil
+}
+
+type ReadChangesRequest struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Cursor           *string                `protobuf:"bytes,1,opt,name=cursor,proto3,oneof" json:"cursor,omitempty"`
+	Start            *string                `protobuf:"bytes,2,opt,name=start,proto3,oneof" json:"start,omitempty"`
+	Workflows        []string               `protobuf:"bytes,3,rep,name=workflows,proto3" json:"workflows,omitempty"`
+	ExcludeWorkflows []string               `protobuf:"bytes,4,rep,name=exclude_workflows,json=excludeWorkflows,proto3" json:"exclude_workflows,omitempty"`
+	Kinds            []string               `protobuf:"bytes,5,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	Statuses         []string               `protobuf:"bytes,6,rep,name=statuses,proto3" json:"statuses,omitempty"`
+	Attention        bool                   `protobuf:"varint,7,opt,name=attention,proto3" json:"attention,omitempty"`
+	Limit            *uint32                `protobuf:"varint,8,opt,name=limit,proto3,oneof" json:"limit,omitempty"`
+	WaitMs           *uint64                `protobuf:"varint,9,opt,name=wait_ms,json=waitMs,proto3,oneof" json:"wait_ms,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *ReadChangesRequest) Reset() {
+	*x = ReadChangesRequest{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadChangesRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadChangesRequest) ProtoMessage() {}
+
+func (x *ReadChangesRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadChangesRequest.ProtoReflect.Descriptor instead.
+func (*ReadChangesRequest) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
+}
+
+func (x *ReadChangesRequest) GetCursor() string {
+	if x != nil && x.Cursor != nil {
+		return *x.Cursor
+	}
+	return ""
+}
+
+func (x *ReadChangesRequest) GetStart() string {
+	if x != nil && x.Start != nil {
+		return *x.Start
+	}
+	return ""
+}
+
+func (x *ReadChangesRequest) GetWorkflows() []string {
+	if x != nil {
+		return x.Workflows
+	}
+	return nil
+}
+
+func (x *ReadChangesRequest) GetExcludeWorkflows() []string {
+	if x != nil {
+		return x.ExcludeWorkflows
+	}
+	return nil
+}
+
+func (x *ReadChangesRequest) GetKinds() []string {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
+func (x *ReadChangesRequest) GetStatuses() []string {
+	if x != nil {
+		return x.Statuses
+	}
+	return nil
+}
+
+func (x *ReadChangesRequest) GetAttention() bool {
+	if x != nil {
+		return x.Attention
+	}
+	return false
+}
+
+func (x *ReadChangesRequest) GetLimit() uint32 {
+	if x != nil && x.Limit != nil {
+		return *x.Limit
+	}
+	return 0
+}
+
+func (x *ReadChangesRequest) GetWaitMs() uint64 {
+	if x != nil && x.WaitMs != nil {
+		return *x.WaitMs
+	}
+	return 0
+}
+
+type ReadChangesResponse struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Changes           []*ExecutionChange     `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
+	Cursor            string                 `protobuf:"bytes,2,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	HasMore           bool                   `protobuf:"varint,3,opt,name=has_more,json=hasMore,proto3" json:"has_more,omitempty"`
+	UnavailableShards []uint32               `protobuf:"varint,4,rep,packed,name=unavailable_shards,json=unavailableShards,proto3" json:"unavailable_shards,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *ReadChangesResponse) Reset() {
+	*x = ReadChangesResponse{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReadChangesResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReadChangesResponse) ProtoMessage() {}
+
+func (x *ReadChangesResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReadChangesResponse.ProtoReflect.Descriptor instead.
+func (*ReadChangesResponse) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
+}
+
+func (x *ReadChangesResponse) GetChanges() []*ExecutionChange {
+	if x != nil {
+		return x.Changes
+	}
+	return nil
+}
+
+func (x *ReadChangesResponse) GetCursor() string {
+	if x != nil {
+		return x.Cursor
+	}
+	return ""
+}
+
+func (x *ReadChangesResponse) GetHasMore() bool {
+	if x != nil {
+		return x.HasMore
+	}
+	return false
+}
+
+func (x *ReadChangesResponse) GetUnavailableShards() []uint32 {
+	if x != nil {
+		return x.UnavailableShards
+	}
+	return nil
+}
+
+type ExecutionChange struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Kind            string                 `protobuf:"bytes,2,opt,name=kind,proto3" json:"kind,omitempty"`
+	TimeMs          uint64                 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
+	ExecutionId     string                 `protobuf:"bytes,4,opt,name=execution_id,json=executionId,proto3" json:"execution_id,omitempty"`
+	CreatedAtMs     uint64                 `protobuf:"varint,5,opt,name=created_at_ms,json=createdAtMs,proto3" json:"created_at_ms,omitempty"`
+	Run             uint32                 `protobuf:"varint,6,opt,name=run,proto3" json:"run,omitempty"`
+	Seq             uint64                 `protobuf:"varint,7,opt,name=seq,proto3" json:"seq,omitempty"`
+	Workflow        string                 `protobuf:"bytes,8,opt,name=workflow,proto3" json:"workflow,omitempty"`
+	Version         string                 `protobuf:"bytes,9,opt,name=version,proto3" json:"version,omitempty"`
+	Status          *string                `protobuf:"bytes,10,opt,name=status,proto3,oneof" json:"status,omitempty"`
+	Attention       bool                   `protobuf:"varint,11,opt,name=attention,proto3" json:"attention,omitempty"`
+	ErrorCode       *string                `protobuf:"bytes,12,opt,name=error_code,json=errorCode,proto3,oneof" json:"error_code,omitempty"`
+	ExpectedFailure bool                   `protobuf:"varint,13,opt,name=expected_failure,json=expectedFailure,proto3" json:"expected_failure,omitempty"`
+	OpenItems       *uint64                `protobuf:"varint,14,opt,name=open_items,json=openItems,proto3,oneof" json:"open_items,omitempty"`
+	ItemKinds       []string               `protobuf:"bytes,15,rep,name=item_kinds,json=itemKinds,proto3" json:"item_kinds,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ExecutionChange) Reset() {
+	*x = ExecutionChange{}
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExecutionChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExecutionChange) ProtoMessage() {}
+
+func (x *ExecutionChange) ProtoReflect() protoreflect.Message {
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExecutionChange.ProtoReflect.Descriptor instead.
+func (*ExecutionChange) Descriptor() ([]byte, []int) {
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
+}
+
+func (x *ExecutionChange) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ExecutionChange) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *ExecutionChange) GetTimeMs() uint64 {
+	if x != nil {
+		return x.TimeMs
+	}
+	return 0
+}
+
+func (x *ExecutionChange) GetExecutionId() string {
+	if x != nil {
+		return x.ExecutionId
+	}
+	return ""
+}
+
+func (x *ExecutionChange) GetCreatedAtMs() uint64 {
+	if x != nil {
+		return x.CreatedAtMs
+	}
+	return 0
+}
+
+func (x *ExecutionChange) GetRun() uint32 {
+	if x != nil {
+		return x.Run
+	}
+	return 0
+}
+
+func (x *ExecutionChange) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *ExecutionChange) GetWorkflow() string {
+	if x != nil {
+		return x.Workflow
+	}
+	return ""
+}
+
+func (x *ExecutionChange) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
+func (x *ExecutionChange) GetStatus() string {
+	if x != nil && x.Status != nil {
+		return *x.Status
+	}
+	return ""
+}
+
+func (x *ExecutionChange) GetAttention() bool {
+	if x != nil {
+		return x.Attention
+	}
+	return false
+}
+
+func (x *ExecutionChange) GetErrorCode() string {
+	if x != nil && x.ErrorCode != nil {
+		return *x.ErrorCode
+	}
+	return ""
+}
+
+func (x *ExecutionChange) GetExpectedFailure() bool {
+	if x != nil {
+		return x.ExpectedFailure
+	}
+	return false
+}
+
+func (x *ExecutionChange) GetOpenItems() uint64 {
+	if x != nil && x.OpenItems != nil {
+		return *x.OpenItems
+	}
+	return 0
+}
+
+func (x *ExecutionChange) GetItemKinds() []string {
+	if x != nil {
+		return x.ItemKinds
+	}
+	return nil
+}
+
 type Deployment struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Version       string                 `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
@@ -11707,7 +12063,7 @@ type Deployment struct {
 
 func (x *Deployment) Reset() {
 	*x = Deployment{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11719,7 +12075,7 @@ func (x *Deployment) String() string {
 func (*Deployment) ProtoMessage() {}
 
 func (x *Deployment) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[165]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11732,7 +12088,7 @@ func (x *Deployment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deployment.ProtoReflect.Descriptor instead.
 func (*Deployment) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{165}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *Deployment) GetVersion() string {
@@ -11759,7 +12115,7 @@ type ListPinsRequest struct {
 
 func (x *ListPinsRequest) Reset() {
 	*x = ListPinsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11771,7 +12127,7 @@ func (x *ListPinsRequest) String() string {
 func (*ListPinsRequest) ProtoMessage() {}
 
 func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[166]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11784,7 +12140,7 @@ func (x *ListPinsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsRequest.ProtoReflect.Descriptor instead.
 func (*ListPinsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{166}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *ListPinsRequest) GetChild() string {
@@ -11810,7 +12166,7 @@ type ListPinsResponse struct {
 
 func (x *ListPinsResponse) Reset() {
 	*x = ListPinsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11822,7 +12178,7 @@ func (x *ListPinsResponse) String() string {
 func (*ListPinsResponse) ProtoMessage() {}
 
 func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[167]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11835,7 +12191,7 @@ func (x *ListPinsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListPinsResponse.ProtoReflect.Descriptor instead.
 func (*ListPinsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{167}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *ListPinsResponse) GetPins() []*ChildPin {
@@ -11859,7 +12215,7 @@ type ChildPin struct {
 
 func (x *ChildPin) Reset() {
 	*x = ChildPin{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11871,7 +12227,7 @@ func (x *ChildPin) String() string {
 func (*ChildPin) ProtoMessage() {}
 
 func (x *ChildPin) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[168]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11884,7 +12240,7 @@ func (x *ChildPin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChildPin.ProtoReflect.Descriptor instead.
 func (*ChildPin) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{168}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *ChildPin) GetParent() string {
@@ -11937,7 +12293,7 @@ type GetCallerRequest struct {
 
 func (x *GetCallerRequest) Reset() {
 	*x = GetCallerRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11949,7 +12305,7 @@ func (x *GetCallerRequest) String() string {
 func (*GetCallerRequest) ProtoMessage() {}
 
 func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[169]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11962,7 +12318,7 @@ func (x *GetCallerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetCallerRequest.ProtoReflect.Descriptor instead.
 func (*GetCallerRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{169}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
 }
 
 type Caller struct {
@@ -11979,7 +12335,7 @@ type Caller struct {
 
 func (x *Caller) Reset() {
 	*x = Caller{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11991,7 +12347,7 @@ func (x *Caller) String() string {
 func (*Caller) ProtoMessage() {}
 
 func (x *Caller) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[170]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12004,7 +12360,7 @@ func (x *Caller) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Caller.ProtoReflect.Descriptor instead.
 func (*Caller) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{170}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *Caller) GetName() string {
@@ -12070,7 +12426,7 @@ type Annotation struct {
 
 func (x *Annotation) Reset() {
 	*x = Annotation{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12082,7 +12438,7 @@ func (x *Annotation) String() string {
 func (*Annotation) ProtoMessage() {}
 
 func (x *Annotation) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[171]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12095,7 +12451,7 @@ func (x *Annotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Annotation.ProtoReflect.Descriptor instead.
 func (*Annotation) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{171}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
 }
 
 func (x *Annotation) GetType() string {
@@ -12203,7 +12559,7 @@ type MigrateExecutionRequest struct {
 
 func (x *MigrateExecutionRequest) Reset() {
 	*x = MigrateExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12215,7 +12571,7 @@ func (x *MigrateExecutionRequest) String() string {
 func (*MigrateExecutionRequest) ProtoMessage() {}
 
 func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[172]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12228,7 +12584,7 @@ func (x *MigrateExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionRequest.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{172}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
 }
 
 func (x *MigrateExecutionRequest) GetExecutionId() string {
@@ -12289,7 +12645,7 @@ type MigrateExecutionResponse struct {
 
 func (x *MigrateExecutionResponse) Reset() {
 	*x = MigrateExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12301,7 +12657,7 @@ func (x *MigrateExecutionResponse) String() string {
 func (*MigrateExecutionResponse) ProtoMessage() {}
 
 func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[173]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12314,7 +12670,7 @@ func (x *MigrateExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrateExecutionResponse.ProtoReflect.Descriptor instead.
 func (*MigrateExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{173}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
 }
 
 func (x *MigrateExecutionResponse) GetExecutionId() string {
@@ -12383,7 +12739,7 @@ type MigrationFinding struct {
 
 func (x *MigrationFinding) Reset() {
 	*x = MigrationFinding{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12395,7 +12751,7 @@ func (x *MigrationFinding) String() string {
 func (*MigrationFinding) ProtoMessage() {}
 
 func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[174]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12408,7 +12764,7 @@ func (x *MigrationFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MigrationFinding.ProtoReflect.Descriptor instead.
 func (*MigrationFinding) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{174}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
 }
 
 func (x *MigrationFinding) GetStep() string {
@@ -12441,7 +12797,7 @@ type CheckMigrationRequest struct {
 
 func (x *CheckMigrationRequest) Reset() {
 	*x = CheckMigrationRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12453,7 +12809,7 @@ func (x *CheckMigrationRequest) String() string {
 func (*CheckMigrationRequest) ProtoMessage() {}
 
 func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[175]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12466,7 +12822,7 @@ func (x *CheckMigrationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationRequest.ProtoReflect.Descriptor instead.
 func (*CheckMigrationRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{175}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
 }
 
 func (x *CheckMigrationRequest) GetFilter() *ExecutionFilter {
@@ -12540,7 +12896,7 @@ type CheckMigrationResponse struct {
 
 func (x *CheckMigrationResponse) Reset() {
 	*x = CheckMigrationResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12552,7 +12908,7 @@ func (x *CheckMigrationResponse) String() string {
 func (*CheckMigrationResponse) ProtoMessage() {}
 
 func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[176]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12565,7 +12921,7 @@ func (x *CheckMigrationResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckMigrationResponse.ProtoReflect.Descriptor instead.
 func (*CheckMigrationResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{176}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
 }
 
 func (x *CheckMigrationResponse) GetVersion() string {
@@ -12629,7 +12985,7 @@ type FindingGroup struct {
 
 func (x *FindingGroup) Reset() {
 	*x = FindingGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12641,7 +12997,7 @@ func (x *FindingGroup) String() string {
 func (*FindingGroup) ProtoMessage() {}
 
 func (x *FindingGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[177]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12654,7 +13010,7 @@ func (x *FindingGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindingGroup.ProtoReflect.Descriptor instead.
 func (*FindingGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{177}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
 }
 
 func (x *FindingGroup) GetStep() string {
@@ -12700,7 +13056,7 @@ type RerunExecutionRequest struct {
 
 func (x *RerunExecutionRequest) Reset() {
 	*x = RerunExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12712,7 +13068,7 @@ func (x *RerunExecutionRequest) String() string {
 func (*RerunExecutionRequest) ProtoMessage() {}
 
 func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[178]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12725,7 +13081,7 @@ func (x *RerunExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RerunExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{178}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
 }
 
 func (x *RerunExecutionRequest) GetExecutionId() string {
@@ -12794,7 +13150,7 @@ type RerunExecutionResponse struct {
 
 func (x *RerunExecutionResponse) Reset() {
 	*x = RerunExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12806,7 +13162,7 @@ func (x *RerunExecutionResponse) String() string {
 func (*RerunExecutionResponse) ProtoMessage() {}
 
 func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[179]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12819,7 +13175,7 @@ func (x *RerunExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RerunExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RerunExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{179}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
 }
 
 func (x *RerunExecutionResponse) GetExecutionId() string {
@@ -12896,7 +13252,7 @@ type RepeatedWork struct {
 
 func (x *RepeatedWork) Reset() {
 	*x = RepeatedWork{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12908,7 +13264,7 @@ func (x *RepeatedWork) String() string {
 func (*RepeatedWork) ProtoMessage() {}
 
 func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[180]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12921,7 +13277,7 @@ func (x *RepeatedWork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RepeatedWork.ProtoReflect.Descriptor instead.
 func (*RepeatedWork) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{180}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
 }
 
 func (x *RepeatedWork) GetExecutionId() string {
@@ -12967,7 +13323,7 @@ type PreviewCommandRequest struct {
 
 func (x *PreviewCommandRequest) Reset() {
 	*x = PreviewCommandRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12979,7 +13335,7 @@ func (x *PreviewCommandRequest) String() string {
 func (*PreviewCommandRequest) ProtoMessage() {}
 
 func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[181]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12992,7 +13348,7 @@ func (x *PreviewCommandRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandRequest.ProtoReflect.Descriptor instead.
 func (*PreviewCommandRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{181}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
 }
 
 func (x *PreviewCommandRequest) GetExecutionId() string {
@@ -13114,7 +13470,7 @@ type PreviewCommandResponse struct {
 
 func (x *PreviewCommandResponse) Reset() {
 	*x = PreviewCommandResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13126,7 +13482,7 @@ func (x *PreviewCommandResponse) String() string {
 func (*PreviewCommandResponse) ProtoMessage() {}
 
 func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[182]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13139,7 +13495,7 @@ func (x *PreviewCommandResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PreviewCommandResponse.ProtoReflect.Descriptor instead.
 func (*PreviewCommandResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{182}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
 }
 
 func (x *PreviewCommandResponse) GetExecutionId() string {
@@ -13245,7 +13601,7 @@ type Effect struct {
 
 func (x *Effect) Reset() {
 	*x = Effect{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13257,7 +13613,7 @@ func (x *Effect) String() string {
 func (*Effect) ProtoMessage() {}
 
 func (x *Effect) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[183]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13270,7 +13626,7 @@ func (x *Effect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Effect.ProtoReflect.Descriptor instead.
 func (*Effect) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{183}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
 }
 
 func (x *Effect) GetKind() string {
@@ -13311,7 +13667,7 @@ type WithdrawWorkflowRequest struct {
 
 func (x *WithdrawWorkflowRequest) Reset() {
 	*x = WithdrawWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13323,7 +13679,7 @@ func (x *WithdrawWorkflowRequest) String() string {
 func (*WithdrawWorkflowRequest) ProtoMessage() {}
 
 func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[184]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13336,7 +13692,7 @@ func (x *WithdrawWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{184}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
 }
 
 func (x *WithdrawWorkflowRequest) GetName() string {
@@ -13365,7 +13721,7 @@ type WithdrawWorkflowResponse struct {
 
 func (x *WithdrawWorkflowResponse) Reset() {
 	*x = WithdrawWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13377,7 +13733,7 @@ func (x *WithdrawWorkflowResponse) String() string {
 func (*WithdrawWorkflowResponse) ProtoMessage() {}
 
 func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[185]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13390,7 +13746,7 @@ func (x *WithdrawWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WithdrawWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*WithdrawWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{185}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
 }
 
 func (x *WithdrawWorkflowResponse) GetName() string {
@@ -13431,7 +13787,7 @@ type ReinstateWorkflowRequest struct {
 
 func (x *ReinstateWorkflowRequest) Reset() {
 	*x = ReinstateWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13443,7 +13799,7 @@ func (x *ReinstateWorkflowRequest) String() string {
 func (*ReinstateWorkflowRequest) ProtoMessage() {}
 
 func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[186]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13456,7 +13812,7 @@ func (x *ReinstateWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{186}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
 }
 
 func (x *ReinstateWorkflowRequest) GetName() string {
@@ -13484,7 +13840,7 @@ type ReinstateWorkflowResponse struct {
 
 func (x *ReinstateWorkflowResponse) Reset() {
 	*x = ReinstateWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13496,7 +13852,7 @@ func (x *ReinstateWorkflowResponse) String() string {
 func (*ReinstateWorkflowResponse) ProtoMessage() {}
 
 func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[187]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13509,7 +13865,7 @@ func (x *ReinstateWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReinstateWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*ReinstateWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{187}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
 }
 
 func (x *ReinstateWorkflowResponse) GetName() string {
@@ -13544,7 +13900,7 @@ type DiffWorkflowRequest struct {
 
 func (x *DiffWorkflowRequest) Reset() {
 	*x = DiffWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13556,7 +13912,7 @@ func (x *DiffWorkflowRequest) String() string {
 func (*DiffWorkflowRequest) ProtoMessage() {}
 
 func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[188]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13569,7 +13925,7 @@ func (x *DiffWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{188}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
 }
 
 func (x *DiffWorkflowRequest) GetName() string {
@@ -13606,7 +13962,7 @@ type DiffWorkflowResponse struct {
 
 func (x *DiffWorkflowResponse) Reset() {
 	*x = DiffWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13618,7 +13974,7 @@ func (x *DiffWorkflowResponse) String() string {
 func (*DiffWorkflowResponse) ProtoMessage() {}
 
 func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[189]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13631,7 +13987,7 @@ func (x *DiffWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiffWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*DiffWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{189}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
 }
 
 func (x *DiffWorkflowResponse) GetName() string {
@@ -13680,7 +14036,7 @@ type ComparedVersion struct {
 
 func (x *ComparedVersion) Reset() {
 	*x = ComparedVersion{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13692,7 +14048,7 @@ func (x *ComparedVersion) String() string {
 func (*ComparedVersion) ProtoMessage() {}
 
 func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[190]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13705,7 +14061,7 @@ func (x *ComparedVersion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComparedVersion.ProtoReflect.Descriptor instead.
 func (*ComparedVersion) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{190}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
 }
 
 func (x *ComparedVersion) GetVersion() string {
@@ -13742,7 +14098,7 @@ type DefinitionChange struct {
 
 func (x *DefinitionChange) Reset() {
 	*x = DefinitionChange{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13754,7 +14110,7 @@ func (x *DefinitionChange) String() string {
 func (*DefinitionChange) ProtoMessage() {}
 
 func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[191]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13767,7 +14123,7 @@ func (x *DefinitionChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefinitionChange.ProtoReflect.Descriptor instead.
 func (*DefinitionChange) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{191}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
 }
 
 func (x *DefinitionChange) GetKind() string {
@@ -13818,7 +14174,7 @@ type BacktestWorkflowRequest struct {
 
 func (x *BacktestWorkflowRequest) Reset() {
 	*x = BacktestWorkflowRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13830,7 +14186,7 @@ func (x *BacktestWorkflowRequest) String() string {
 func (*BacktestWorkflowRequest) ProtoMessage() {}
 
 func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[192]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13843,7 +14199,7 @@ func (x *BacktestWorkflowRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowRequest.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{192}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
 }
 
 func (x *BacktestWorkflowRequest) GetSource() string {
@@ -13895,7 +14251,7 @@ type BacktestWorkflowResponse struct {
 
 func (x *BacktestWorkflowResponse) Reset() {
 	*x = BacktestWorkflowResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13907,7 +14263,7 @@ func (x *BacktestWorkflowResponse) String() string {
 func (*BacktestWorkflowResponse) ProtoMessage() {}
 
 func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[193]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13920,7 +14276,7 @@ func (x *BacktestWorkflowResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestWorkflowResponse.ProtoReflect.Descriptor instead.
 func (*BacktestWorkflowResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{193}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
 }
 
 func (x *BacktestWorkflowResponse) GetWorkflow() string {
@@ -13978,7 +14334,7 @@ type BacktestGroup struct {
 
 func (x *BacktestGroup) Reset() {
 	*x = BacktestGroup{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13990,7 +14346,7 @@ func (x *BacktestGroup) String() string {
 func (*BacktestGroup) ProtoMessage() {}
 
 func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[194]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14003,7 +14359,7 @@ func (x *BacktestGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestGroup.ProtoReflect.Descriptor instead.
 func (*BacktestGroup) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{194}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
 }
 
 func (x *BacktestGroup) GetKind() string {
@@ -14051,7 +14407,7 @@ type BacktestExample struct {
 
 func (x *BacktestExample) Reset() {
 	*x = BacktestExample{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14063,7 +14419,7 @@ func (x *BacktestExample) String() string {
 func (*BacktestExample) ProtoMessage() {}
 
 func (x *BacktestExample) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[195]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14076,7 +14432,7 @@ func (x *BacktestExample) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BacktestExample.ProtoReflect.Descriptor instead.
 func (*BacktestExample) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{195}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
 }
 
 func (x *BacktestExample) GetExecutionId() string {
@@ -14116,7 +14472,7 @@ type LimitSettings struct {
 
 func (x *LimitSettings) Reset() {
 	*x = LimitSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14128,7 +14484,7 @@ func (x *LimitSettings) String() string {
 func (*LimitSettings) ProtoMessage() {}
 
 func (x *LimitSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[196]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14141,7 +14497,7 @@ func (x *LimitSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitSettings.ProtoReflect.Descriptor instead.
 func (*LimitSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{196}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
 }
 
 func (x *LimitSettings) GetTask() string {
@@ -14260,7 +14616,7 @@ type LimitOverride struct {
 
 func (x *LimitOverride) Reset() {
 	*x = LimitOverride{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14272,7 +14628,7 @@ func (x *LimitOverride) String() string {
 func (*LimitOverride) ProtoMessage() {}
 
 func (x *LimitOverride) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[197]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14285,7 +14641,7 @@ func (x *LimitOverride) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitOverride.ProtoReflect.Descriptor instead.
 func (*LimitOverride) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{197}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
 }
 
 func (x *LimitOverride) GetConcurrency() uint32 {
@@ -14323,7 +14679,7 @@ type Limit struct {
 
 func (x *Limit) Reset() {
 	*x = Limit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14335,7 +14691,7 @@ func (x *Limit) String() string {
 func (*Limit) ProtoMessage() {}
 
 func (x *Limit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[198]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14348,7 +14704,7 @@ func (x *Limit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Limit.ProtoReflect.Descriptor instead.
 func (*Limit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{198}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
 }
 
 func (x *Limit) GetName() string {
@@ -14406,7 +14762,7 @@ type LimitUsage struct {
 
 func (x *LimitUsage) Reset() {
 	*x = LimitUsage{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14418,7 +14774,7 @@ func (x *LimitUsage) String() string {
 func (*LimitUsage) ProtoMessage() {}
 
 func (x *LimitUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[199]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14431,7 +14787,7 @@ func (x *LimitUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitUsage.ProtoReflect.Descriptor instead.
 func (*LimitUsage) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{199}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
 }
 
 func (x *LimitUsage) GetHeld() uint64 {
@@ -14481,7 +14837,7 @@ type SetLimitRequest struct {
 
 func (x *SetLimitRequest) Reset() {
 	*x = SetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14493,7 +14849,7 @@ func (x *SetLimitRequest) String() string {
 func (*SetLimitRequest) ProtoMessage() {}
 
 func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[200]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14506,7 +14862,7 @@ func (x *SetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitRequest.ProtoReflect.Descriptor instead.
 func (*SetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{200}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
 }
 
 func (x *SetLimitRequest) GetName() string {
@@ -14548,7 +14904,7 @@ type SetLimitResponse struct {
 
 func (x *SetLimitResponse) Reset() {
 	*x = SetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14560,7 +14916,7 @@ func (x *SetLimitResponse) String() string {
 func (*SetLimitResponse) ProtoMessage() {}
 
 func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[201]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14573,7 +14929,7 @@ func (x *SetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetLimitResponse.ProtoReflect.Descriptor instead.
 func (*SetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{201}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
 }
 
 func (x *SetLimitResponse) GetLimit() *Limit {
@@ -14605,7 +14961,7 @@ type ListLimitsRequest struct {
 
 func (x *ListLimitsRequest) Reset() {
 	*x = ListLimitsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14617,7 +14973,7 @@ func (x *ListLimitsRequest) String() string {
 func (*ListLimitsRequest) ProtoMessage() {}
 
 func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[202]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14630,7 +14986,7 @@ func (x *ListLimitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsRequest.ProtoReflect.Descriptor instead.
 func (*ListLimitsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{202}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
 }
 
 type ListLimitsResponse struct {
@@ -14642,7 +14998,7 @@ type ListLimitsResponse struct {
 
 func (x *ListLimitsResponse) Reset() {
 	*x = ListLimitsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14654,7 +15010,7 @@ func (x *ListLimitsResponse) String() string {
 func (*ListLimitsResponse) ProtoMessage() {}
 
 func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[203]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14667,7 +15023,7 @@ func (x *ListLimitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListLimitsResponse.ProtoReflect.Descriptor instead.
 func (*ListLimitsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{203}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
 }
 
 func (x *ListLimitsResponse) GetLimits() []*Limit {
@@ -14687,7 +15043,7 @@ type GetLimitRequest struct {
 
 func (x *GetLimitRequest) Reset() {
 	*x = GetLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14699,7 +15055,7 @@ func (x *GetLimitRequest) String() string {
 func (*GetLimitRequest) ProtoMessage() {}
 
 func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[204]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14712,7 +15068,7 @@ func (x *GetLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitRequest.ProtoReflect.Descriptor instead.
 func (*GetLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{204}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
 }
 
 func (x *GetLimitRequest) GetName() string {
@@ -14740,7 +15096,7 @@ type GetLimitResponse struct {
 
 func (x *GetLimitResponse) Reset() {
 	*x = GetLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14752,7 +15108,7 @@ func (x *GetLimitResponse) String() string {
 func (*GetLimitResponse) ProtoMessage() {}
 
 func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[205]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14765,7 +15121,7 @@ func (x *GetLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetLimitResponse.ProtoReflect.Descriptor instead.
 func (*GetLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{205}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
 }
 
 func (x *GetLimitResponse) GetLimit() *Limit {
@@ -14805,7 +15161,7 @@ type LimitKey struct {
 
 func (x *LimitKey) Reset() {
 	*x = LimitKey{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14817,7 +15173,7 @@ func (x *LimitKey) String() string {
 func (*LimitKey) ProtoMessage() {}
 
 func (x *LimitKey) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[206]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14830,7 +15186,7 @@ func (x *LimitKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitKey.ProtoReflect.Descriptor instead.
 func (*LimitKey) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{206}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
 }
 
 func (x *LimitKey) GetKey() string {
@@ -14901,7 +15257,7 @@ type Permit struct {
 
 func (x *Permit) Reset() {
 	*x = Permit{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14913,7 +15269,7 @@ func (x *Permit) String() string {
 func (*Permit) ProtoMessage() {}
 
 func (x *Permit) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[207]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14926,7 +15282,7 @@ func (x *Permit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Permit.ProtoReflect.Descriptor instead.
 func (*Permit) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{207}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
 }
 
 func (x *Permit) GetExecutionId() string {
@@ -14966,7 +15322,7 @@ type DeleteLimitRequest struct {
 
 func (x *DeleteLimitRequest) Reset() {
 	*x = DeleteLimitRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14978,7 +15334,7 @@ func (x *DeleteLimitRequest) String() string {
 func (*DeleteLimitRequest) ProtoMessage() {}
 
 func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[208]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14991,7 +15347,7 @@ func (x *DeleteLimitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitRequest.ProtoReflect.Descriptor instead.
 func (*DeleteLimitRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{208}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
 }
 
 func (x *DeleteLimitRequest) GetName() string {
@@ -15010,7 +15366,7 @@ type DeleteLimitResponse struct {
 
 func (x *DeleteLimitResponse) Reset() {
 	*x = DeleteLimitResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15022,7 +15378,7 @@ func (x *DeleteLimitResponse) String() string {
 func (*DeleteLimitResponse) ProtoMessage() {}
 
 func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[209]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15035,7 +15391,7 @@ func (x *DeleteLimitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteLimitResponse.ProtoReflect.Descriptor instead.
 func (*DeleteLimitResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{209}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
 }
 
 func (x *DeleteLimitResponse) GetName() string {
@@ -15057,7 +15413,7 @@ type LimitWait struct {
 
 func (x *LimitWait) Reset() {
 	*x = LimitWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15069,7 +15425,7 @@ func (x *LimitWait) String() string {
 func (*LimitWait) ProtoMessage() {}
 
 func (x *LimitWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[210]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15082,7 +15438,7 @@ func (x *LimitWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitWait.ProtoReflect.Descriptor instead.
 func (*LimitWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{210}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{213}
 }
 
 func (x *LimitWait) GetName() string {
@@ -15127,7 +15483,7 @@ type SignalByKeyRequest struct {
 
 func (x *SignalByKeyRequest) Reset() {
 	*x = SignalByKeyRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15139,7 +15495,7 @@ func (x *SignalByKeyRequest) String() string {
 func (*SignalByKeyRequest) ProtoMessage() {}
 
 func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[211]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15152,7 +15508,7 @@ func (x *SignalByKeyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyRequest.ProtoReflect.Descriptor instead.
 func (*SignalByKeyRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{211}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{214}
 }
 
 func (x *SignalByKeyRequest) GetWorkflow() string {
@@ -15210,7 +15566,7 @@ type SignalByKeyResponse struct {
 
 func (x *SignalByKeyResponse) Reset() {
 	*x = SignalByKeyResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15222,7 +15578,7 @@ func (x *SignalByKeyResponse) String() string {
 func (*SignalByKeyResponse) ProtoMessage() {}
 
 func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[212]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15235,7 +15591,7 @@ func (x *SignalByKeyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SignalByKeyResponse.ProtoReflect.Descriptor instead.
 func (*SignalByKeyResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{212}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{215}
 }
 
 func (x *SignalByKeyResponse) GetAccepted() bool {
@@ -15284,7 +15640,7 @@ type ListKeyedSignalsRequest struct {
 
 func (x *ListKeyedSignalsRequest) Reset() {
 	*x = ListKeyedSignalsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15296,7 +15652,7 @@ func (x *ListKeyedSignalsRequest) String() string {
 func (*ListKeyedSignalsRequest) ProtoMessage() {}
 
 func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[213]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15309,7 +15665,7 @@ func (x *ListKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsRequest.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{213}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{216}
 }
 
 func (x *ListKeyedSignalsRequest) GetWorkflow() string {
@@ -15344,7 +15700,7 @@ type ListKeyedSignalsResponse struct {
 
 func (x *ListKeyedSignalsResponse) Reset() {
 	*x = ListKeyedSignalsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15356,7 +15712,7 @@ func (x *ListKeyedSignalsResponse) String() string {
 func (*ListKeyedSignalsResponse) ProtoMessage() {}
 
 func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[214]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15369,7 +15725,7 @@ func (x *ListKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListKeyedSignalsResponse.ProtoReflect.Descriptor instead.
 func (*ListKeyedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{214}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{217}
 }
 
 func (x *ListKeyedSignalsResponse) GetSignals() []*KeyedSignal {
@@ -15409,7 +15765,7 @@ type KeyedSignal struct {
 
 func (x *KeyedSignal) Reset() {
 	*x = KeyedSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15421,7 +15777,7 @@ func (x *KeyedSignal) String() string {
 func (*KeyedSignal) ProtoMessage() {}
 
 func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[215]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15434,7 +15790,7 @@ func (x *KeyedSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedSignal.ProtoReflect.Descriptor instead.
 func (*KeyedSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{215}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{218}
 }
 
 func (x *KeyedSignal) GetSignal() string {
@@ -15506,7 +15862,7 @@ type KeyedWait struct {
 
 func (x *KeyedWait) Reset() {
 	*x = KeyedWait{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15518,7 +15874,7 @@ func (x *KeyedWait) String() string {
 func (*KeyedWait) ProtoMessage() {}
 
 func (x *KeyedWait) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[216]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15531,7 +15887,7 @@ func (x *KeyedWait) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyedWait.ProtoReflect.Descriptor instead.
 func (*KeyedWait) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{216}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{219}
 }
 
 func (x *KeyedWait) GetExecutionId() string {
@@ -15579,7 +15935,7 @@ type DeleteKeyedSignalsRequest struct {
 
 func (x *DeleteKeyedSignalsRequest) Reset() {
 	*x = DeleteKeyedSignalsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15591,7 +15947,7 @@ func (x *DeleteKeyedSignalsRequest) String() string {
 func (*DeleteKeyedSignalsRequest) ProtoMessage() {}
 
 func (x *DeleteKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[217]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15604,7 +15960,7 @@ func (x *DeleteKeyedSignalsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyedSignalsRequest.ProtoReflect.Descriptor instead.
 func (*DeleteKeyedSignalsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{217}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{220}
 }
 
 func (x *DeleteKeyedSignalsRequest) GetWorkflow() string {
@@ -15631,7 +15987,7 @@ type DeleteKeyedSignalsResponse struct {
 
 func (x *DeleteKeyedSignalsResponse) Reset() {
 	*x = DeleteKeyedSignalsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15643,7 +15999,7 @@ func (x *DeleteKeyedSignalsResponse) String() string {
 func (*DeleteKeyedSignalsResponse) ProtoMessage() {}
 
 func (x *DeleteKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[218]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15656,7 +16012,7 @@ func (x *DeleteKeyedSignalsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteKeyedSignalsResponse.ProtoReflect.Descriptor instead.
 func (*DeleteKeyedSignalsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{218}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{221}
 }
 
 func (x *DeleteKeyedSignalsResponse) GetDeleted() uint64 {
@@ -15683,7 +16039,7 @@ type CompleteDeferredRequest struct {
 
 func (x *CompleteDeferredRequest) Reset() {
 	*x = CompleteDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15695,7 +16051,7 @@ func (x *CompleteDeferredRequest) String() string {
 func (*CompleteDeferredRequest) ProtoMessage() {}
 
 func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[219]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15708,7 +16064,7 @@ func (x *CompleteDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompleteDeferredRequest.ProtoReflect.Descriptor instead.
 func (*CompleteDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{219}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{222}
 }
 
 func (x *CompleteDeferredRequest) GetToken() string {
@@ -15739,7 +16095,7 @@ type FailDeferredRequest struct {
 
 func (x *FailDeferredRequest) Reset() {
 	*x = FailDeferredRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15751,7 +16107,7 @@ func (x *FailDeferredRequest) String() string {
 func (*FailDeferredRequest) ProtoMessage() {}
 
 func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[220]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15764,7 +16120,7 @@ func (x *FailDeferredRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailDeferredRequest.ProtoReflect.Descriptor instead.
 func (*FailDeferredRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{220}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{223}
 }
 
 func (x *FailDeferredRequest) GetToken() string {
@@ -15819,7 +16175,7 @@ type DeferredResultResponse struct {
 
 func (x *DeferredResultResponse) Reset() {
 	*x = DeferredResultResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15831,7 +16187,7 @@ func (x *DeferredResultResponse) String() string {
 func (*DeferredResultResponse) ProtoMessage() {}
 
 func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[221]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15844,7 +16200,7 @@ func (x *DeferredResultResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeferredResultResponse.ProtoReflect.Descriptor instead.
 func (*DeferredResultResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{221}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{224}
 }
 
 func (x *DeferredResultResponse) GetAccepted() bool {
@@ -15873,7 +16229,7 @@ type StreamExecutionRequest struct {
 
 func (x *StreamExecutionRequest) Reset() {
 	*x = StreamExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15885,7 +16241,7 @@ func (x *StreamExecutionRequest) String() string {
 func (*StreamExecutionRequest) ProtoMessage() {}
 
 func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[222]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15898,7 +16254,7 @@ func (x *StreamExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StreamExecutionRequest.ProtoReflect.Descriptor instead.
 func (*StreamExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{222}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{225}
 }
 
 func (x *StreamExecutionRequest) GetExecutionId() string {
@@ -15944,7 +16300,7 @@ type ExecutionUpdate struct {
 
 func (x *ExecutionUpdate) Reset() {
 	*x = ExecutionUpdate{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15956,7 +16312,7 @@ func (x *ExecutionUpdate) String() string {
 func (*ExecutionUpdate) ProtoMessage() {}
 
 func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[223]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15969,7 +16325,7 @@ func (x *ExecutionUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExecutionUpdate.ProtoReflect.Descriptor instead.
 func (*ExecutionUpdate) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{223}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{226}
 }
 
 func (x *ExecutionUpdate) GetKind() string {
@@ -16044,7 +16400,7 @@ type WebhookSettings struct {
 
 func (x *WebhookSettings) Reset() {
 	*x = WebhookSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16056,7 +16412,7 @@ func (x *WebhookSettings) String() string {
 func (*WebhookSettings) ProtoMessage() {}
 
 func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[224]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16069,7 +16425,7 @@ func (x *WebhookSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookSettings.ProtoReflect.Descriptor instead.
 func (*WebhookSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{224}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{227}
 }
 
 func (x *WebhookSettings) GetWorkflow() string {
@@ -16190,7 +16546,7 @@ type HmacSettings struct {
 
 func (x *HmacSettings) Reset() {
 	*x = HmacSettings{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[228]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16202,7 +16558,7 @@ func (x *HmacSettings) String() string {
 func (*HmacSettings) ProtoMessage() {}
 
 func (x *HmacSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[225]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[228]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16215,7 +16571,7 @@ func (x *HmacSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HmacSettings.ProtoReflect.Descriptor instead.
 func (*HmacSettings) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{225}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{228}
 }
 
 func (x *HmacSettings) GetHeader() string {
@@ -16270,7 +16626,7 @@ type Webhook struct {
 
 func (x *Webhook) Reset() {
 	*x = Webhook{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[229]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16282,7 +16638,7 @@ func (x *Webhook) String() string {
 func (*Webhook) ProtoMessage() {}
 
 func (x *Webhook) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[226]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[229]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16295,7 +16651,7 @@ func (x *Webhook) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Webhook.ProtoReflect.Descriptor instead.
 func (*Webhook) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{226}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{229}
 }
 
 func (x *Webhook) GetName() string {
@@ -16373,7 +16729,7 @@ type CreateWebhookRequest struct {
 
 func (x *CreateWebhookRequest) Reset() {
 	*x = CreateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[230]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16385,7 +16741,7 @@ func (x *CreateWebhookRequest) String() string {
 func (*CreateWebhookRequest) ProtoMessage() {}
 
 func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[227]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[230]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16398,7 +16754,7 @@ func (x *CreateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*CreateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{227}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{230}
 }
 
 func (x *CreateWebhookRequest) GetName() string {
@@ -16438,7 +16794,7 @@ type ListWebhooksRequest struct {
 
 func (x *ListWebhooksRequest) Reset() {
 	*x = ListWebhooksRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[228]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[231]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16450,7 +16806,7 @@ func (x *ListWebhooksRequest) String() string {
 func (*ListWebhooksRequest) ProtoMessage() {}
 
 func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[228]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[231]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16463,7 +16819,7 @@ func (x *ListWebhooksRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhooksRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{228}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{231}
 }
 
 func (x *ListWebhooksRequest) GetWorkflow() string {
@@ -16482,7 +16838,7 @@ type ListWebhooksResponse struct {
 
 func (x *ListWebhooksResponse) Reset() {
 	*x = ListWebhooksResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[229]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[232]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16494,7 +16850,7 @@ func (x *ListWebhooksResponse) String() string {
 func (*ListWebhooksResponse) ProtoMessage() {}
 
 func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[229]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[232]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16507,7 +16863,7 @@ func (x *ListWebhooksResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhooksResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhooksResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{229}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{232}
 }
 
 func (x *ListWebhooksResponse) GetWebhooks() []*Webhook {
@@ -16526,7 +16882,7 @@ type GetWebhookRequest struct {
 
 func (x *GetWebhookRequest) Reset() {
 	*x = GetWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[230]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[233]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16538,7 +16894,7 @@ func (x *GetWebhookRequest) String() string {
 func (*GetWebhookRequest) ProtoMessage() {}
 
 func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[230]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[233]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16551,7 +16907,7 @@ func (x *GetWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetWebhookRequest.ProtoReflect.Descriptor instead.
 func (*GetWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{230}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{233}
 }
 
 func (x *GetWebhookRequest) GetName() string {
@@ -16573,7 +16929,7 @@ type UpdateWebhookRequest struct {
 
 func (x *UpdateWebhookRequest) Reset() {
 	*x = UpdateWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[231]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[234]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16585,7 +16941,7 @@ func (x *UpdateWebhookRequest) String() string {
 func (*UpdateWebhookRequest) ProtoMessage() {}
 
 func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[231]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[234]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16598,7 +16954,7 @@ func (x *UpdateWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateWebhookRequest.ProtoReflect.Descriptor instead.
 func (*UpdateWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{231}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{234}
 }
 
 func (x *UpdateWebhookRequest) GetName() string {
@@ -16640,7 +16996,7 @@ type RotateWebhookSecretRequest struct {
 
 func (x *RotateWebhookSecretRequest) Reset() {
 	*x = RotateWebhookSecretRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[232]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[235]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16652,7 +17008,7 @@ func (x *RotateWebhookSecretRequest) String() string {
 func (*RotateWebhookSecretRequest) ProtoMessage() {}
 
 func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[232]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[235]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16665,7 +17021,7 @@ func (x *RotateWebhookSecretRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateWebhookSecretRequest.ProtoReflect.Descriptor instead.
 func (*RotateWebhookSecretRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{232}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{235}
 }
 
 func (x *RotateWebhookSecretRequest) GetName() string {
@@ -16698,7 +17054,7 @@ type DeleteWebhookRequest struct {
 
 func (x *DeleteWebhookRequest) Reset() {
 	*x = DeleteWebhookRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[233]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[236]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16710,7 +17066,7 @@ func (x *DeleteWebhookRequest) String() string {
 func (*DeleteWebhookRequest) ProtoMessage() {}
 
 func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[233]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[236]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16723,7 +17079,7 @@ func (x *DeleteWebhookRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookRequest.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{233}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{236}
 }
 
 func (x *DeleteWebhookRequest) GetName() string {
@@ -16742,7 +17098,7 @@ type DeleteWebhookResponse struct {
 
 func (x *DeleteWebhookResponse) Reset() {
 	*x = DeleteWebhookResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[234]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[237]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16754,7 +17110,7 @@ func (x *DeleteWebhookResponse) String() string {
 func (*DeleteWebhookResponse) ProtoMessage() {}
 
 func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[234]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[237]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16767,7 +17123,7 @@ func (x *DeleteWebhookResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteWebhookResponse.ProtoReflect.Descriptor instead.
 func (*DeleteWebhookResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{234}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{237}
 }
 
 func (x *DeleteWebhookResponse) GetName() string {
@@ -16787,7 +17143,7 @@ type ListWebhookDeliveriesRequest struct {
 
 func (x *ListWebhookDeliveriesRequest) Reset() {
 	*x = ListWebhookDeliveriesRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[235]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[238]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16799,7 +17155,7 @@ func (x *ListWebhookDeliveriesRequest) String() string {
 func (*ListWebhookDeliveriesRequest) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[235]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[238]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16812,7 +17168,7 @@ func (x *ListWebhookDeliveriesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesRequest.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{235}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{238}
 }
 
 func (x *ListWebhookDeliveriesRequest) GetName() string {
@@ -16838,7 +17194,7 @@ type ListWebhookDeliveriesResponse struct {
 
 func (x *ListWebhookDeliveriesResponse) Reset() {
 	*x = ListWebhookDeliveriesResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[236]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[239]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16850,7 +17206,7 @@ func (x *ListWebhookDeliveriesResponse) String() string {
 func (*ListWebhookDeliveriesResponse) ProtoMessage() {}
 
 func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[236]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[239]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16863,7 +17219,7 @@ func (x *ListWebhookDeliveriesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListWebhookDeliveriesResponse.ProtoReflect.Descriptor instead.
 func (*ListWebhookDeliveriesResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{236}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{239}
 }
 
 func (x *ListWebhookDeliveriesResponse) GetDeliveries() []*WebhookDelivery {
@@ -16888,7 +17244,7 @@ type WebhookDelivery struct {
 
 func (x *WebhookDelivery) Reset() {
 	*x = WebhookDelivery{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[237]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[240]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16900,7 +17256,7 @@ func (x *WebhookDelivery) String() string {
 func (*WebhookDelivery) ProtoMessage() {}
 
 func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[237]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[240]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -16913,7 +17269,7 @@ func (x *WebhookDelivery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WebhookDelivery.ProtoReflect.Descriptor instead.
 func (*WebhookDelivery) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{237}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{240}
 }
 
 func (x *WebhookDelivery) GetReceivedAtMs() uint64 {
@@ -16977,7 +17333,7 @@ type ForecastChange struct {
 
 func (x *ForecastChange) Reset() {
 	*x = ForecastChange{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[238]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[241]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -16989,7 +17345,7 @@ func (x *ForecastChange) String() string {
 func (*ForecastChange) ProtoMessage() {}
 
 func (x *ForecastChange) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[238]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[241]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17002,7 +17358,7 @@ func (x *ForecastChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForecastChange.ProtoReflect.Descriptor instead.
 func (*ForecastChange) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{238}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{241}
 }
 
 func (x *ForecastChange) GetExecutionId() string {
@@ -17043,7 +17399,7 @@ type GetEffectsRequest struct {
 
 func (x *GetEffectsRequest) Reset() {
 	*x = GetEffectsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[239]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[242]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17055,7 +17411,7 @@ func (x *GetEffectsRequest) String() string {
 func (*GetEffectsRequest) ProtoMessage() {}
 
 func (x *GetEffectsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[239]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[242]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17068,7 +17424,7 @@ func (x *GetEffectsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetEffectsRequest.ProtoReflect.Descriptor instead.
 func (*GetEffectsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{239}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{242}
 }
 
 func (x *GetEffectsRequest) GetExecutionId() string {
@@ -17096,7 +17452,7 @@ type GetEffectsResponse struct {
 
 func (x *GetEffectsResponse) Reset() {
 	*x = GetEffectsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[240]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[243]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17108,7 +17464,7 @@ func (x *GetEffectsResponse) String() string {
 func (*GetEffectsResponse) ProtoMessage() {}
 
 func (x *GetEffectsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[240]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[243]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17121,7 +17477,7 @@ func (x *GetEffectsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetEffectsResponse.ProtoReflect.Descriptor instead.
 func (*GetEffectsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{240}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{243}
 }
 
 func (x *GetEffectsResponse) GetLedgers() []*RunLedger {
@@ -17166,7 +17522,7 @@ type RunLedger struct {
 
 func (x *RunLedger) Reset() {
 	*x = RunLedger{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[241]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[244]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17178,7 +17534,7 @@ func (x *RunLedger) String() string {
 func (*RunLedger) ProtoMessage() {}
 
 func (x *RunLedger) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[241]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[244]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17191,7 +17547,7 @@ func (x *RunLedger) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RunLedger.ProtoReflect.Descriptor instead.
 func (*RunLedger) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{241}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{244}
 }
 
 func (x *RunLedger) GetExecutionId() string {
@@ -17301,7 +17657,7 @@ type LedgerEffect struct {
 
 func (x *LedgerEffect) Reset() {
 	*x = LedgerEffect{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[242]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[245]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17313,7 +17669,7 @@ func (x *LedgerEffect) String() string {
 func (*LedgerEffect) ProtoMessage() {}
 
 func (x *LedgerEffect) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[242]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[245]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17326,7 +17682,7 @@ func (x *LedgerEffect) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerEffect.ProtoReflect.Descriptor instead.
 func (*LedgerEffect) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{242}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{245}
 }
 
 func (x *LedgerEffect) GetUnit() string {
@@ -17398,7 +17754,7 @@ type LedgerSignal struct {
 
 func (x *LedgerSignal) Reset() {
 	*x = LedgerSignal{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[243]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[246]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17410,7 +17766,7 @@ func (x *LedgerSignal) String() string {
 func (*LedgerSignal) ProtoMessage() {}
 
 func (x *LedgerSignal) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[243]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[246]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17423,7 +17779,7 @@ func (x *LedgerSignal) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerSignal.ProtoReflect.Descriptor instead.
 func (*LedgerSignal) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{243}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{246}
 }
 
 func (x *LedgerSignal) GetSeq() uint64 {
@@ -17479,7 +17835,7 @@ type LedgerItem struct {
 
 func (x *LedgerItem) Reset() {
 	*x = LedgerItem{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[244]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[247]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17491,7 +17847,7 @@ func (x *LedgerItem) String() string {
 func (*LedgerItem) ProtoMessage() {}
 
 func (x *LedgerItem) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[244]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[247]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17504,7 +17860,7 @@ func (x *LedgerItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LedgerItem.ProtoReflect.Descriptor instead.
 func (*LedgerItem) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{244}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{247}
 }
 
 func (x *LedgerItem) GetId() string {
@@ -17587,7 +17943,7 @@ type RetainExecutionRequest struct {
 
 func (x *RetainExecutionRequest) Reset() {
 	*x = RetainExecutionRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[245]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[248]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17599,7 +17955,7 @@ func (x *RetainExecutionRequest) String() string {
 func (*RetainExecutionRequest) ProtoMessage() {}
 
 func (x *RetainExecutionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[245]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[248]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17612,7 +17968,7 @@ func (x *RetainExecutionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainExecutionRequest.ProtoReflect.Descriptor instead.
 func (*RetainExecutionRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{245}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{248}
 }
 
 func (x *RetainExecutionRequest) GetExecutionId() string {
@@ -17639,7 +17995,7 @@ type RetainExecutionResponse struct {
 
 func (x *RetainExecutionResponse) Reset() {
 	*x = RetainExecutionResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[246]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[249]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17651,7 +18007,7 @@ func (x *RetainExecutionResponse) String() string {
 func (*RetainExecutionResponse) ProtoMessage() {}
 
 func (x *RetainExecutionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[246]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[249]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17664,7 +18020,7 @@ func (x *RetainExecutionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetainExecutionResponse.ProtoReflect.Descriptor instead.
 func (*RetainExecutionResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{246}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{249}
 }
 
 func (x *RetainExecutionResponse) GetExecutionId() string {
@@ -17693,7 +18049,7 @@ type SettleItemsRequest struct {
 
 func (x *SettleItemsRequest) Reset() {
 	*x = SettleItemsRequest{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[247]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[250]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17705,7 +18061,7 @@ func (x *SettleItemsRequest) String() string {
 func (*SettleItemsRequest) ProtoMessage() {}
 
 func (x *SettleItemsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[247]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[250]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17718,7 +18074,7 @@ func (x *SettleItemsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleItemsRequest.ProtoReflect.Descriptor instead.
 func (*SettleItemsRequest) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{247}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{250}
 }
 
 func (x *SettleItemsRequest) GetExecutionId() string {
@@ -17759,7 +18115,7 @@ type SettleItemsResponse struct {
 
 func (x *SettleItemsResponse) Reset() {
 	*x = SettleItemsResponse{}
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[248]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[251]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -17771,7 +18127,7 @@ func (x *SettleItemsResponse) String() string {
 func (*SettleItemsResponse) ProtoMessage() {}
 
 func (x *SettleItemsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_orbit_api_v1_orbit_proto_msgTypes[248]
+	mi := &file_orbit_api_v1_orbit_proto_msgTypes[251]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -17784,7 +18140,7 @@ func (x *SettleItemsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SettleItemsResponse.ProtoReflect.Descriptor instead.
 func (*SettleItemsResponse) Descriptor() ([]byte, []int) {
-	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{248}
+	return file_orbit_api_v1_orbit_proto_rawDescGZIP(), []int{251}
 }
 
 func (x *SettleItemsResponse) GetExecutionId() string {
@@ -18820,16 +19176,18 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0ffailed_since_ms\x18\x02 \x01(\x04H\x01R\rfailedSinceMs\x88\x01\x01\x12\x18\n" +
 	"\apartial\x18( \x01(\bR\apartialB\v\n" +
 	"\t_workflowB\x12\n" +
-	"\x10_failed_since_ms\"\x87\x03\n" +
+	"\x10_failed_since_ms\"\xeb\x03\n" +
 	"\x14ListProblemsResponse\x122\n" +
 	"\x06groups\x18\x01 \x03(\v2\x1a.orbit.api.v1.ProblemGroupR\x06groups\x12+\n" +
 	"\x11unreachable_nodes\x18\x02 \x03(\x04R\x10unreachableNodes\x12\x18\n" +
 	"\bas_of_ms\x18\x03 \x01(\x04R\x06asOfMs\x12<\n" +
 	"\fother_stalls\x18\x04 \x03(\v2\x19.orbit.api.v1.StalledWorkR\votherStalls\x12A\n" +
-	"\x0elimit_backlogs\x18\x05 \x03(\v2\x1a.orbit.api.v1.LimitBacklogR\rlimitBacklogs\x12-\n" +
+	"\x0elimit_backlogs\x18\x05 \x03(\v2\x1a.orbit.api.v1.LimitBacklogR\rlimitBacklogs\x12L\n" +
+	"\x11expected_failures\x18\x06 \x01(\v2\x1a.orbit.api.v1.ProblemGroupH\x00R\x10expectedFailures\x88\x01\x01\x12-\n" +
 	"\x12unavailable_shards\x18( \x03(\rR\x11unavailableShards\x12(\n" +
 	"\x10read_only_shards\x18) \x03(\rR\x0ereadOnlyShards\x12\x1a\n" +
-	"\bwarnings\x18* \x03(\tR\bwarnings\"\xaf\x01\n" +
+	"\bwarnings\x18* \x03(\tR\bwarningsB\x14\n" +
+	"\x12_expected_failures\"\xaf\x01\n" +
 	"\fLimitBacklog\x12\x14\n" +
 	"\x05limit\x18\x01 \x01(\tR\x05limit\x12\x1a\n" +
 	"\bworkflow\x18\x02 \x01(\tR\bworkflow\x12\x14\n" +
@@ -19062,7 +19420,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\vinterval_ms\x18\x01 \x01(\x04R\n" +
 	"intervalMs\x12<\n" +
 	"\tintervals\x18\x02 \x03(\v2\x1e.orbit.api.v1.ActivityIntervalR\tintervals\x12:\n" +
-	"\vdeployments\x18\x03 \x03(\v2\x18.orbit.api.v1.DeploymentR\vdeployments\"\xc6\x02\n" +
+	"\vdeployments\x18\x03 \x03(\v2\x18.orbit.api.v1.DeploymentR\vdeployments\"\x94\x04\n" +
 	"\x10ActivityInterval\x12\x19\n" +
 	"\bstart_ms\x18\x01 \x01(\x04R\astartMs\x12\x18\n" +
 	"\astarted\x18\x02 \x01(\x04R\astarted\x12\x1c\n" +
@@ -19071,9 +19429,58 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x0ffailed_attempts\x18\x05 \x01(\x04R\x0efailedAttempts\x12+\n" +
 	"\x0fduration_p50_ms\x18\x06 \x01(\x04H\x00R\rdurationP50Ms\x88\x01\x01\x12+\n" +
 	"\x0fduration_p95_ms\x18\a \x01(\x04H\x01R\rdurationP95Ms\x88\x01\x01\x12\x1c\n" +
-	"\tcancelled\x18\b \x01(\x04R\tcancelledB\x12\n" +
+	"\tcancelled\x18\b \x01(\x04R\tcancelled\x12+\n" +
+	"\x11expected_failures\x18\t \x01(\x04R\x10expectedFailures\x12\\\n" +
+	"\x10failures_by_code\x18\n" +
+	" \x03(\v22.orbit.api.v1.ActivityInterval.FailuresByCodeEntryR\x0efailuresByCode\x1aA\n" +
+	"\x13FailuresByCodeEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01B\x12\n" +
 	"\x10_duration_p50_msB\x12\n" +
-	"\x10_duration_p95_ms\"L\n" +
+	"\x10_duration_p95_ms\"\xcb\x02\n" +
+	"\x12ReadChangesRequest\x12\x1b\n" +
+	"\x06cursor\x18\x01 \x01(\tH\x00R\x06cursor\x88\x01\x01\x12\x19\n" +
+	"\x05start\x18\x02 \x01(\tH\x01R\x05start\x88\x01\x01\x12\x1c\n" +
+	"\tworkflows\x18\x03 \x03(\tR\tworkflows\x12+\n" +
+	"\x11exclude_workflows\x18\x04 \x03(\tR\x10excludeWorkflows\x12\x14\n" +
+	"\x05kinds\x18\x05 \x03(\tR\x05kinds\x12\x1a\n" +
+	"\bstatuses\x18\x06 \x03(\tR\bstatuses\x12\x1c\n" +
+	"\tattention\x18\a \x01(\bR\tattention\x12\x19\n" +
+	"\x05limit\x18\b \x01(\rH\x02R\x05limit\x88\x01\x01\x12\x1c\n" +
+	"\await_ms\x18\t \x01(\x04H\x03R\x06waitMs\x88\x01\x01B\t\n" +
+	"\a_cursorB\b\n" +
+	"\x06_startB\b\n" +
+	"\x06_limitB\n" +
+	"\n" +
+	"\b_wait_ms\"\xb0\x01\n" +
+	"\x13ReadChangesResponse\x127\n" +
+	"\achanges\x18\x01 \x03(\v2\x1d.orbit.api.v1.ExecutionChangeR\achanges\x12\x16\n" +
+	"\x06cursor\x18\x02 \x01(\tR\x06cursor\x12\x19\n" +
+	"\bhas_more\x18\x03 \x01(\bR\ahasMore\x12-\n" +
+	"\x12unavailable_shards\x18\x04 \x03(\rR\x11unavailableShards\"\xe5\x03\n" +
+	"\x0fExecutionChange\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x17\n" +
+	"\atime_ms\x18\x03 \x01(\x04R\x06timeMs\x12!\n" +
+	"\fexecution_id\x18\x04 \x01(\tR\vexecutionId\x12\"\n" +
+	"\rcreated_at_ms\x18\x05 \x01(\x04R\vcreatedAtMs\x12\x10\n" +
+	"\x03run\x18\x06 \x01(\rR\x03run\x12\x10\n" +
+	"\x03seq\x18\a \x01(\x04R\x03seq\x12\x1a\n" +
+	"\bworkflow\x18\b \x01(\tR\bworkflow\x12\x18\n" +
+	"\aversion\x18\t \x01(\tR\aversion\x12\x1b\n" +
+	"\x06status\x18\n" +
+	" \x01(\tH\x00R\x06status\x88\x01\x01\x12\x1c\n" +
+	"\tattention\x18\v \x01(\bR\tattention\x12\"\n" +
+	"\n" +
+	"error_code\x18\f \x01(\tH\x01R\terrorCode\x88\x01\x01\x12)\n" +
+	"\x10expected_failure\x18\r \x01(\bR\x0fexpectedFailure\x12\"\n" +
+	"\n" +
+	"open_items\x18\x0e \x01(\x04H\x02R\topenItems\x88\x01\x01\x12\x1d\n" +
+	"\n" +
+	"item_kinds\x18\x0f \x03(\tR\titemKindsB\t\n" +
+	"\a_statusB\r\n" +
+	"\v_error_codeB\r\n" +
+	"\v_open_items\"L\n" +
 	"\n" +
 	"Deployment\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\tR\aversion\x12$\n" +
@@ -19732,7 +20139,7 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"hasItemIds\"S\n" +
 	"\x13SettleItemsResponse\x12!\n" +
 	"\fexecution_id\x18\x01 \x01(\tR\vexecutionId\x12\x19\n" +
-	"\bitem_ids\x18\x02 \x03(\tR\aitemIds2\xc9@\n" +
+	"\bitem_ids\x18\x02 \x03(\tR\aitemIds2\x9dA\n" +
 	"\fOrbitService\x12d\n" +
 	"\x11RegisterWorkflows\x12&.orbit.api.v1.RegisterWorkflowsRequest\x1a'.orbit.api.v1.RegisterWorkflowsResponse\x12X\n" +
 	"\rListWorkflows\x12\".orbit.api.v1.ListWorkflowsRequest\x1a#.orbit.api.v1.ListWorkflowsResponse\x12R\n" +
@@ -19808,7 +20215,8 @@ const file_orbit_api_v1_orbit_proto_rawDesc = "" +
 	"\x12EvaluateExpression\x12'.orbit.api.v1.EvaluateExpressionRequest\x1a(.orbit.api.v1.EvaluateExpressionResponse\x12O\n" +
 	"\n" +
 	"CountSteps\x12\x1f.orbit.api.v1.CountStepsRequest\x1a .orbit.api.v1.CountStepsResponse\x12R\n" +
-	"\vGetActivity\x12 .orbit.api.v1.GetActivityRequest\x1a!.orbit.api.v1.GetActivityResponse\x12I\n" +
+	"\vGetActivity\x12 .orbit.api.v1.GetActivityRequest\x1a!.orbit.api.v1.GetActivityResponse\x12R\n" +
+	"\vReadChanges\x12 .orbit.api.v1.ReadChangesRequest\x1a!.orbit.api.v1.ReadChangesResponse\x12I\n" +
 	"\bListPins\x12\x1d.orbit.api.v1.ListPinsRequest\x1a\x1e.orbit.api.v1.ListPinsResponse\x12A\n" +
 	"\tGetCaller\x12\x1e.orbit.api.v1.GetCallerRequest\x1a\x14.orbit.api.v1.Caller\x12a\n" +
 	"\x10MigrateExecution\x12%.orbit.api.v1.MigrateExecutionRequest\x1a&.orbit.api.v1.MigrateExecutionResponse\x12[\n" +
@@ -19858,7 +20266,7 @@ func file_orbit_api_v1_orbit_proto_rawDescGZIP() []byte {
 	return file_orbit_api_v1_orbit_proto_rawDescData
 }
 
-var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 252)
+var file_orbit_api_v1_orbit_proto_msgTypes = make([]protoimpl.MessageInfo, 256)
 var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetPayloadRequest)(nil),             // 0: orbit.api.v1.GetPayloadRequest
 	(*GetPayloadResponse)(nil),            // 1: orbit.api.v1.GetPayloadResponse
@@ -20025,107 +20433,111 @@ var file_orbit_api_v1_orbit_proto_goTypes = []any{
 	(*GetActivityRequest)(nil),            // 162: orbit.api.v1.GetActivityRequest
 	(*GetActivityResponse)(nil),           // 163: orbit.api.v1.GetActivityResponse
 	(*ActivityInterval)(nil),              // 164: orbit.api.v1.ActivityInterval
-	(*Deployment)(nil),                    // 165: orbit.api.v1.Deployment
-	(*ListPinsRequest)(nil),               // 166: orbit.api.v1.ListPinsRequest
-	(*ListPinsResponse)(nil),              // 167: orbit.api.v1.ListPinsResponse
-	(*ChildPin)(nil),                      // 168: orbit.api.v1.ChildPin
-	(*GetCallerRequest)(nil),              // 169: orbit.api.v1.GetCallerRequest
-	(*Caller)(nil),                        // 170: orbit.api.v1.Caller
-	(*Annotation)(nil),                    // 171: orbit.api.v1.Annotation
-	(*MigrateExecutionRequest)(nil),       // 172: orbit.api.v1.MigrateExecutionRequest
-	(*MigrateExecutionResponse)(nil),      // 173: orbit.api.v1.MigrateExecutionResponse
-	(*MigrationFinding)(nil),              // 174: orbit.api.v1.MigrationFinding
-	(*CheckMigrationRequest)(nil),         // 175: orbit.api.v1.CheckMigrationRequest
-	(*CheckMigrationResponse)(nil),        // 176: orbit.api.v1.CheckMigrationResponse
-	(*FindingGroup)(nil),                  // 177: orbit.api.v1.FindingGroup
-	(*RerunExecutionRequest)(nil),         // 178: orbit.api.v1.RerunExecutionRequest
-	(*RerunExecutionResponse)(nil),        // 179: orbit.api.v1.RerunExecutionResponse
-	(*RepeatedWork)(nil),                  // 180: orbit.api.v1.RepeatedWork
-	(*PreviewCommandRequest)(nil),         // 181: orbit.api.v1.PreviewCommandRequest
-	(*PreviewCommandResponse)(nil),        // 182: orbit.api.v1.PreviewCommandResponse
-	(*Effect)(nil),                        // 183: orbit.api.v1.Effect
-	(*WithdrawWorkflowRequest)(nil),       // 184: orbit.api.v1.WithdrawWorkflowRequest
-	(*WithdrawWorkflowResponse)(nil),      // 185: orbit.api.v1.WithdrawWorkflowResponse
-	(*ReinstateWorkflowRequest)(nil),      // 186: orbit.api.v1.ReinstateWorkflowRequest
-	(*ReinstateWorkflowResponse)(nil),     // 187: orbit.api.v1.ReinstateWorkflowResponse
-	(*DiffWorkflowRequest)(nil),           // 188: orbit.api.v1.DiffWorkflowRequest
-	(*DiffWorkflowResponse)(nil),          // 189: orbit.api.v1.DiffWorkflowResponse
-	(*ComparedVersion)(nil),               // 190: orbit.api.v1.ComparedVersion
-	(*DefinitionChange)(nil),              // 191: orbit.api.v1.DefinitionChange
-	(*BacktestWorkflowRequest)(nil),       // 192: orbit.api.v1.BacktestWorkflowRequest
-	(*BacktestWorkflowResponse)(nil),      // 193: orbit.api.v1.BacktestWorkflowResponse
-	(*BacktestGroup)(nil),                 // 194: orbit.api.v1.BacktestGroup
-	(*BacktestExample)(nil),               // 195: orbit.api.v1.BacktestExample
-	(*LimitSettings)(nil),                 // 196: orbit.api.v1.LimitSettings
-	(*LimitOverride)(nil),                 // 197: orbit.api.v1.LimitOverride
-	(*Limit)(nil),                         // 198: orbit.api.v1.Limit
-	(*LimitUsage)(nil),                    // 199: orbit.api.v1.LimitUsage
-	(*SetLimitRequest)(nil),               // 200: orbit.api.v1.SetLimitRequest
-	(*SetLimitResponse)(nil),              // 201: orbit.api.v1.SetLimitResponse
-	(*ListLimitsRequest)(nil),             // 202: orbit.api.v1.ListLimitsRequest
-	(*ListLimitsResponse)(nil),            // 203: orbit.api.v1.ListLimitsResponse
-	(*GetLimitRequest)(nil),               // 204: orbit.api.v1.GetLimitRequest
-	(*GetLimitResponse)(nil),              // 205: orbit.api.v1.GetLimitResponse
-	(*LimitKey)(nil),                      // 206: orbit.api.v1.LimitKey
-	(*Permit)(nil),                        // 207: orbit.api.v1.Permit
-	(*DeleteLimitRequest)(nil),            // 208: orbit.api.v1.DeleteLimitRequest
-	(*DeleteLimitResponse)(nil),           // 209: orbit.api.v1.DeleteLimitResponse
-	(*LimitWait)(nil),                     // 210: orbit.api.v1.LimitWait
-	(*SignalByKeyRequest)(nil),            // 211: orbit.api.v1.SignalByKeyRequest
-	(*SignalByKeyResponse)(nil),           // 212: orbit.api.v1.SignalByKeyResponse
-	(*ListKeyedSignalsRequest)(nil),       // 213: orbit.api.v1.ListKeyedSignalsRequest
-	(*ListKeyedSignalsResponse)(nil),      // 214: orbit.api.v1.ListKeyedSignalsResponse
-	(*KeyedSignal)(nil),                   // 215: orbit.api.v1.KeyedSignal
-	(*KeyedWait)(nil),                     // 216: orbit.api.v1.KeyedWait
-	(*DeleteKeyedSignalsRequest)(nil),     // 217: orbit.api.v1.DeleteKeyedSignalsRequest
-	(*DeleteKeyedSignalsResponse)(nil),    // 218: orbit.api.v1.DeleteKeyedSignalsResponse
-	(*CompleteDeferredRequest)(nil),       // 219: orbit.api.v1.CompleteDeferredRequest
-	(*FailDeferredRequest)(nil),           // 220: orbit.api.v1.FailDeferredRequest
-	(*DeferredResultResponse)(nil),        // 221: orbit.api.v1.DeferredResultResponse
-	(*StreamExecutionRequest)(nil),        // 222: orbit.api.v1.StreamExecutionRequest
-	(*ExecutionUpdate)(nil),               // 223: orbit.api.v1.ExecutionUpdate
-	(*WebhookSettings)(nil),               // 224: orbit.api.v1.WebhookSettings
-	(*HmacSettings)(nil),                  // 225: orbit.api.v1.HmacSettings
-	(*Webhook)(nil),                       // 226: orbit.api.v1.Webhook
-	(*CreateWebhookRequest)(nil),          // 227: orbit.api.v1.CreateWebhookRequest
-	(*ListWebhooksRequest)(nil),           // 228: orbit.api.v1.ListWebhooksRequest
-	(*ListWebhooksResponse)(nil),          // 229: orbit.api.v1.ListWebhooksResponse
-	(*GetWebhookRequest)(nil),             // 230: orbit.api.v1.GetWebhookRequest
-	(*UpdateWebhookRequest)(nil),          // 231: orbit.api.v1.UpdateWebhookRequest
-	(*RotateWebhookSecretRequest)(nil),    // 232: orbit.api.v1.RotateWebhookSecretRequest
-	(*DeleteWebhookRequest)(nil),          // 233: orbit.api.v1.DeleteWebhookRequest
-	(*DeleteWebhookResponse)(nil),         // 234: orbit.api.v1.DeleteWebhookResponse
-	(*ListWebhookDeliveriesRequest)(nil),  // 235: orbit.api.v1.ListWebhookDeliveriesRequest
-	(*ListWebhookDeliveriesResponse)(nil), // 236: orbit.api.v1.ListWebhookDeliveriesResponse
-	(*WebhookDelivery)(nil),               // 237: orbit.api.v1.WebhookDelivery
-	(*ForecastChange)(nil),                // 238: orbit.api.v1.ForecastChange
-	(*GetEffectsRequest)(nil),             // 239: orbit.api.v1.GetEffectsRequest
-	(*GetEffectsResponse)(nil),            // 240: orbit.api.v1.GetEffectsResponse
-	(*RunLedger)(nil),                     // 241: orbit.api.v1.RunLedger
-	(*LedgerEffect)(nil),                  // 242: orbit.api.v1.LedgerEffect
-	(*LedgerSignal)(nil),                  // 243: orbit.api.v1.LedgerSignal
-	(*LedgerItem)(nil),                    // 244: orbit.api.v1.LedgerItem
-	(*RetainExecutionRequest)(nil),        // 245: orbit.api.v1.RetainExecutionRequest
-	(*RetainExecutionResponse)(nil),       // 246: orbit.api.v1.RetainExecutionResponse
-	(*SettleItemsRequest)(nil),            // 247: orbit.api.v1.SettleItemsRequest
-	(*SettleItemsResponse)(nil),           // 248: orbit.api.v1.SettleItemsResponse
-	nil,                                   // 249: orbit.api.v1.ListExecutionsRequest.AttributesEntry
-	nil,                                   // 250: orbit.api.v1.ExecutionFilter.AttributesEntry
-	nil,                                   // 251: orbit.api.v1.LimitSettings.OverridesEntry
+	(*ReadChangesRequest)(nil),            // 165: orbit.api.v1.ReadChangesRequest
+	(*ReadChangesResponse)(nil),           // 166: orbit.api.v1.ReadChangesResponse
+	(*ExecutionChange)(nil),               // 167: orbit.api.v1.ExecutionChange
+	(*Deployment)(nil),                    // 168: orbit.api.v1.Deployment
+	(*ListPinsRequest)(nil),               // 169: orbit.api.v1.ListPinsRequest
+	(*ListPinsResponse)(nil),              // 170: orbit.api.v1.ListPinsResponse
+	(*ChildPin)(nil),                      // 171: orbit.api.v1.ChildPin
+	(*GetCallerRequest)(nil),              // 172: orbit.api.v1.GetCallerRequest
+	(*Caller)(nil),                        // 173: orbit.api.v1.Caller
+	(*Annotation)(nil),                    // 174: orbit.api.v1.Annotation
+	(*MigrateExecutionRequest)(nil),       // 175: orbit.api.v1.MigrateExecutionRequest
+	(*MigrateExecutionResponse)(nil),      // 176: orbit.api.v1.MigrateExecutionResponse
+	(*MigrationFinding)(nil),              // 177: orbit.api.v1.MigrationFinding
+	(*CheckMigrationRequest)(nil),         // 178: orbit.api.v1.CheckMigrationRequest
+	(*CheckMigrationResponse)(nil),        // 179: orbit.api.v1.CheckMigrationResponse
+	(*FindingGroup)(nil),                  // 180: orbit.api.v1.FindingGroup
+	(*RerunExecutionRequest)(nil),         // 181: orbit.api.v1.RerunExecutionRequest
+	(*RerunExecutionResponse)(nil),        // 182: orbit.api.v1.RerunExecutionResponse
+	(*RepeatedWork)(nil),                  // 183: orbit.api.v1.RepeatedWork
+	(*PreviewCommandRequest)(nil),         // 184: orbit.api.v1.PreviewCommandRequest
+	(*PreviewCommandResponse)(nil),        // 185: orbit.api.v1.PreviewCommandResponse
+	(*Effect)(nil),                        // 186: orbit.api.v1.Effect
+	(*WithdrawWorkflowRequest)(nil),       // 187: orbit.api.v1.WithdrawWorkflowRequest
+	(*WithdrawWorkflowResponse)(nil),      // 188: orbit.api.v1.WithdrawWorkflowResponse
+	(*ReinstateWorkflowRequest)(nil),      // 189: orbit.api.v1.ReinstateWorkflowRequest
+	(*ReinstateWorkflowResponse)(nil),     // 190: orbit.api.v1.ReinstateWorkflowResponse
+	(*DiffWorkflowRequest)(nil),           // 191: orbit.api.v1.DiffWorkflowRequest
+	(*DiffWorkflowResponse)(nil),          // 192: orbit.api.v1.DiffWorkflowResponse
+	(*ComparedVersion)(nil),               // 193: orbit.api.v1.ComparedVersion
+	(*DefinitionChange)(nil),              // 194: orbit.api.v1.DefinitionChange
+	(*BacktestWorkflowRequest)(nil),       // 195: orbit.api.v1.BacktestWorkflowRequest
+	(*BacktestWorkflowResponse)(nil),      // 196: orbit.api.v1.BacktestWorkflowResponse
+	(*BacktestGroup)(nil),                 // 197: orbit.api.v1.BacktestGroup
+	(*BacktestExample)(nil),               // 198: orbit.api.v1.BacktestExample
+	(*LimitSettings)(nil),                 // 199: orbit.api.v1.LimitSettings
+	(*LimitOverride)(nil),                 // 200: orbit.api.v1.LimitOverride
+	(*Limit)(nil),                         // 201: orbit.api.v1.Limit
+	(*LimitUsage)(nil),                    // 202: orbit.api.v1.LimitUsage
+	(*SetLimitRequest)(nil),               // 203: orbit.api.v1.SetLimitRequest
+	(*SetLimitResponse)(nil),              // 204: orbit.api.v1.SetLimitResponse
+	(*ListLimitsRequest)(nil),             // 205: orbit.api.v1.ListLimitsRequest
+	(*ListLimitsResponse)(nil),            // 206: orbit.api.v1.ListLimitsResponse
+	(*GetLimitRequest)(nil),               // 207: orbit.api.v1.GetLimitRequest
+	(*GetLimitResponse)(nil),              // 208: orbit.api.v1.GetLimitResponse
+	(*LimitKey)(nil),                      // 209: orbit.api.v1.LimitKey
+	(*Permit)(nil),                        // 210: orbit.api.v1.Permit
+	(*DeleteLimitRequest)(nil),            // 211: orbit.api.v1.DeleteLimitRequest
+	(*DeleteLimitResponse)(nil),           // 212: orbit.api.v1.DeleteLimitResponse
+	(*LimitWait)(nil),                     // 213: orbit.api.v1.LimitWait
+	(*SignalByKeyRequest)(nil),            // 214: orbit.api.v1.SignalByKeyRequest
+	(*SignalByKeyResponse)(nil),           // 215: orbit.api.v1.SignalByKeyResponse
+	(*ListKeyedSignalsRequest)(nil),       // 216: orbit.api.v1.ListKeyedSignalsRequest
+	(*ListKeyedSignalsResponse)(nil),      // 217: orbit.api.v1.ListKeyedSignalsResponse
+	(*KeyedSignal)(nil),                   // 218: orbit.api.v1.KeyedSignal
+	(*KeyedWait)(nil),                     // 219: orbit.api.v1.KeyedWait
+	(*DeleteKeyedSignalsRequest)(nil),     // 220: orbit.api.v1.DeleteKeyedSignalsRequest
+	(*DeleteKeyedSignalsResponse)(nil),    // 221: orbit.api.v1.DeleteKeyedSignalsResponse
+	(*CompleteDeferredRequest)(nil),       // 222: orbit.api.v1.CompleteDeferredRequest
+	(*FailDeferredRequest)(nil),           // 223: orbit.api.v1.FailDeferredRequest
+	(*DeferredResultResponse)(nil),        // 224: orbit.api.v1.DeferredResultResponse
+	(*StreamExecutionRequest)(nil),        // 225: orbit.api.v1.StreamExecutionRequest
+	(*ExecutionUpdate)(nil),               // 226: orbit.api.v1.ExecutionUpdate
+	(*WebhookSettings)(nil),               // 227: orbit.api.v1.WebhookSettings
+	(*HmacSettings)(nil),                  // 228: orbit.api.v1.HmacSettings
+	(*Webhook)(nil),                       // 229: orbit.api.v1.Webhook
+	(*CreateWebhookRequest)(nil),          // 230: orbit.api.v1.CreateWebhookRequest
+	(*ListWebhooksRequest)(nil),           // 231: orbit.api.v1.ListWebhooksRequest
+	(*ListWebhooksResponse)(nil),          // 232: orbit.api.v1.ListWebhooksResponse
+	(*GetWebhookRequest)(nil),             // 233: orbit.api.v1.GetWebhookRequest
+	(*UpdateWebhookRequest)(nil),          // 234: orbit.api.v1.UpdateWebhookRequest
+	(*RotateWebhookSecretRequest)(nil),    // 235: orbit.api.v1.RotateWebhookSecretRequest
+	(*DeleteWebhookRequest)(nil),          // 236: orbit.api.v1.DeleteWebhookRequest
+	(*DeleteWebhookResponse)(nil),         // 237: orbit.api.v1.DeleteWebhookResponse
+	(*ListWebhookDeliveriesRequest)(nil),  // 238: orbit.api.v1.ListWebhookDeliveriesRequest
+	(*ListWebhookDeliveriesResponse)(nil), // 239: orbit.api.v1.ListWebhookDeliveriesResponse
+	(*WebhookDelivery)(nil),               // 240: orbit.api.v1.WebhookDelivery
+	(*ForecastChange)(nil),                // 241: orbit.api.v1.ForecastChange
+	(*GetEffectsRequest)(nil),             // 242: orbit.api.v1.GetEffectsRequest
+	(*GetEffectsResponse)(nil),            // 243: orbit.api.v1.GetEffectsResponse
+	(*RunLedger)(nil),                     // 244: orbit.api.v1.RunLedger
+	(*LedgerEffect)(nil),                  // 245: orbit.api.v1.LedgerEffect
+	(*LedgerSignal)(nil),                  // 246: orbit.api.v1.LedgerSignal
+	(*LedgerItem)(nil),                    // 247: orbit.api.v1.LedgerItem
+	(*RetainExecutionRequest)(nil),        // 248: orbit.api.v1.RetainExecutionRequest
+	(*RetainExecutionResponse)(nil),       // 249: orbit.api.v1.RetainExecutionResponse
+	(*SettleItemsRequest)(nil),            // 250: orbit.api.v1.SettleItemsRequest
+	(*SettleItemsResponse)(nil),           // 251: orbit.api.v1.SettleItemsResponse
+	nil,                                   // 252: orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	nil,                                   // 253: orbit.api.v1.ExecutionFilter.AttributesEntry
+	nil,                                   // 254: orbit.api.v1.ActivityInterval.FailuresByCodeEntry
+	nil,                                   // 255: orbit.api.v1.LimitSettings.OverridesEntry
 }
 var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	4,   // 0: orbit.api.v1.RegisterWorkflowsResponse.workflows:type_name -> orbit.api.v1.RegisteredWorkflow
 	7,   // 1: orbit.api.v1.ListWorkflowsResponse.workflows:type_name -> orbit.api.v1.WorkflowSummary
 	18,  // 2: orbit.api.v1.StartExecutionResponse.state:type_name -> orbit.api.v1.ExecutionState
-	249, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
+	252, // 3: orbit.api.v1.ListExecutionsRequest.attributes:type_name -> orbit.api.v1.ListExecutionsRequest.AttributesEntry
 	14,  // 4: orbit.api.v1.ListExecutionsResponse.executions:type_name -> orbit.api.v1.ExecutionSummary
 	16,  // 5: orbit.api.v1.ExecutionSummary.error:type_name -> orbit.api.v1.Error
 	139, // 6: orbit.api.v1.ExecutionSummary.problems:type_name -> orbit.api.v1.Problem
 	15,  // 7: orbit.api.v1.ExecutionSummary.parent:type_name -> orbit.api.v1.ExecutionParent
 	14,  // 8: orbit.api.v1.ExecutionState.summary:type_name -> orbit.api.v1.ExecutionSummary
-	171, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
+	174, // 9: orbit.api.v1.GetHistoryResponse.annotations:type_name -> orbit.api.v1.Annotation
 	24,  // 10: orbit.api.v1.SignalExecutionRequest.start:type_name -> orbit.api.v1.SignalStart
-	250, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
+	253, // 11: orbit.api.v1.ExecutionFilter.attributes:type_name -> orbit.api.v1.ExecutionFilter.AttributesEntry
 	35,  // 12: orbit.api.v1.StartBatchRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
 	38,  // 13: orbit.api.v1.StartBatchResponse.prediction:type_name -> orbit.api.v1.BatchPrediction
 	39,  // 14: orbit.api.v1.BatchPrediction.refusals:type_name -> orbit.api.v1.PredictedRefusal
@@ -20161,275 +20573,280 @@ var file_orbit_api_v1_orbit_proto_depIdxs = []int32{
 	140, // 44: orbit.api.v1.ListProblemsResponse.groups:type_name -> orbit.api.v1.ProblemGroup
 	138, // 45: orbit.api.v1.ListProblemsResponse.other_stalls:type_name -> orbit.api.v1.StalledWork
 	137, // 46: orbit.api.v1.ListProblemsResponse.limit_backlogs:type_name -> orbit.api.v1.LimitBacklog
-	141, // 47: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
-	139, // 48: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
-	43,  // 49: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
-	14,  // 50: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
-	150, // 51: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
-	147, // 52: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
-	148, // 53: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
-	16,  // 54: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
-	171, // 55: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
-	210, // 56: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
-	149, // 57: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
-	150, // 58: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
-	16,  // 59: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
-	151, // 60: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
-	152, // 61: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
-	210, // 62: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
-	150, // 63: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
-	150, // 64: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
-	161, // 65: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
-	164, // 66: orbit.api.v1.GetActivityResponse.intervals:type_name -> orbit.api.v1.ActivityInterval
-	165, // 67: orbit.api.v1.GetActivityResponse.deployments:type_name -> orbit.api.v1.Deployment
-	168, // 68: orbit.api.v1.ListPinsResponse.pins:type_name -> orbit.api.v1.ChildPin
-	174, // 69: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
-	174, // 70: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
-	183, // 71: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
-	35,  // 72: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	177, // 73: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
-	177, // 74: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
-	180, // 75: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	238, // 76: orbit.api.v1.RerunExecutionResponse.if_succeeds:type_name -> orbit.api.v1.ForecastChange
-	238, // 77: orbit.api.v1.RerunExecutionResponse.if_fails:type_name -> orbit.api.v1.ForecastChange
-	183, // 78: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
-	180, // 79: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
-	238, // 80: orbit.api.v1.PreviewCommandResponse.if_succeeds:type_name -> orbit.api.v1.ForecastChange
-	238, // 81: orbit.api.v1.PreviewCommandResponse.if_fails:type_name -> orbit.api.v1.ForecastChange
-	190, // 82: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
-	190, // 83: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
-	191, // 84: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
-	35,  // 85: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
-	194, // 86: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
-	195, // 87: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
-	251, // 88: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
-	196, // 89: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
-	199, // 90: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
-	196, // 91: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
-	198, // 92: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	198, // 93: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
-	198, // 94: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
-	206, // 95: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
-	207, // 96: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
-	207, // 97: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
-	206, // 98: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
-	215, // 99: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
-	216, // 100: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
-	225, // 101: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
-	224, // 102: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
-	224, // 103: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	226, // 104: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
-	224, // 105: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
-	237, // 106: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
-	241, // 107: orbit.api.v1.GetEffectsResponse.ledgers:type_name -> orbit.api.v1.RunLedger
-	242, // 108: orbit.api.v1.RunLedger.effects:type_name -> orbit.api.v1.LedgerEffect
-	243, // 109: orbit.api.v1.RunLedger.signals:type_name -> orbit.api.v1.LedgerSignal
-	244, // 110: orbit.api.v1.RunLedger.open_items:type_name -> orbit.api.v1.LedgerItem
-	244, // 111: orbit.api.v1.RunLedger.closed_items:type_name -> orbit.api.v1.LedgerItem
-	197, // 112: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
-	2,   // 113: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
-	5,   // 114: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
-	8,   // 115: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
-	10,  // 116: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
-	12,  // 117: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
-	17,  // 118: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
-	19,  // 119: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
-	21,  // 120: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
-	22,  // 121: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
-	23,  // 122: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
-	26,  // 123: orbit.api.v1.OrbitService.WaitReply:input_type -> orbit.api.v1.WaitReplyRequest
-	28,  // 124: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
-	30,  // 125: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
-	31,  // 126: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
-	32,  // 127: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
-	33,  // 128: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
-	36,  // 129: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
-	41,  // 130: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
-	42,  // 131: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
-	45,  // 132: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
-	49,  // 133: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
-	53,  // 134: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
-	54,  // 135: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
-	59,  // 136: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
-	63,  // 137: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
-	61,  // 138: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
-	64,  // 139: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
-	66,  // 140: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
-	71,  // 141: orbit.api.v1.OrbitService.StartErasure:input_type -> orbit.api.v1.StartErasureRequest
-	72,  // 142: orbit.api.v1.OrbitService.GetErasure:input_type -> orbit.api.v1.GetErasureRequest
-	75,  // 143: orbit.api.v1.OrbitService.GetUsage:input_type -> orbit.api.v1.GetUsageRequest
-	78,  // 144: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
-	80,  // 145: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
-	82,  // 146: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
-	85,  // 147: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
-	88,  // 148: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
-	91,  // 149: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
-	94,  // 150: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
-	96,  // 151: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
-	98,  // 152: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
-	100, // 153: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
-	102, // 154: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
-	104, // 155: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
-	106, // 156: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
-	107, // 157: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
-	109, // 158: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
-	111, // 159: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
-	112, // 160: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
-	114, // 161: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
-	117, // 162: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
-	121, // 163: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
-	123, // 164: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
-	124, // 165: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
-	125, // 166: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
-	127, // 167: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
-	128, // 168: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
-	129, // 169: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
-	131, // 170: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
-	133, // 171: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
-	135, // 172: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
-	143, // 173: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
-	145, // 174: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
-	153, // 175: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
-	155, // 176: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
-	157, // 177: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
-	159, // 178: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
-	162, // 179: orbit.api.v1.OrbitService.GetActivity:input_type -> orbit.api.v1.GetActivityRequest
-	166, // 180: orbit.api.v1.OrbitService.ListPins:input_type -> orbit.api.v1.ListPinsRequest
-	169, // 181: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
-	172, // 182: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
-	175, // 183: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
-	178, // 184: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
-	181, // 185: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
-	239, // 186: orbit.api.v1.OrbitService.GetEffects:input_type -> orbit.api.v1.GetEffectsRequest
-	247, // 187: orbit.api.v1.OrbitService.SettleItems:input_type -> orbit.api.v1.SettleItemsRequest
-	245, // 188: orbit.api.v1.OrbitService.RetainExecution:input_type -> orbit.api.v1.RetainExecutionRequest
-	184, // 189: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
-	186, // 190: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
-	188, // 191: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
-	192, // 192: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
-	200, // 193: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
-	202, // 194: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
-	204, // 195: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
-	208, // 196: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
-	211, // 197: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
-	213, // 198: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
-	217, // 199: orbit.api.v1.OrbitService.DeleteKeyedSignals:input_type -> orbit.api.v1.DeleteKeyedSignalsRequest
-	219, // 200: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
-	220, // 201: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
-	222, // 202: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
-	227, // 203: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
-	228, // 204: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
-	230, // 205: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
-	231, // 206: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
-	232, // 207: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
-	233, // 208: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
-	235, // 209: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
-	0,   // 210: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
-	0,   // 211: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
-	3,   // 212: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
-	6,   // 213: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
-	9,   // 214: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
-	11,  // 215: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
-	13,  // 216: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
-	18,  // 217: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
-	20,  // 218: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
-	18,  // 219: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 220: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
-	25,  // 221: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
-	27,  // 222: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
-	29,  // 223: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
-	18,  // 224: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 225: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
-	18,  // 226: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
-	34,  // 227: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
-	37,  // 228: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
-	43,  // 229: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
-	43,  // 230: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
-	46,  // 231: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
-	50,  // 232: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
-	55,  // 233: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
-	55,  // 234: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
-	60,  // 235: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
-	46,  // 236: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
-	62,  // 237: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
-	65,  // 238: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
-	67,  // 239: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
-	73,  // 240: orbit.api.v1.OrbitService.StartErasure:output_type -> orbit.api.v1.Erasure
-	73,  // 241: orbit.api.v1.OrbitService.GetErasure:output_type -> orbit.api.v1.Erasure
-	76,  // 242: orbit.api.v1.OrbitService.GetUsage:output_type -> orbit.api.v1.Usage
-	79,  // 243: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
-	81,  // 244: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
-	83,  // 245: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
-	86,  // 246: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
-	89,  // 247: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
-	92,  // 248: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
-	95,  // 249: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
-	97,  // 250: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
-	99,  // 251: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
-	101, // 252: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
-	103, // 253: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
-	105, // 254: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
-	103, // 255: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
-	108, // 256: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
-	110, // 257: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
-	113, // 258: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
-	113, // 259: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
-	115, // 260: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
-	118, // 261: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
-	122, // 262: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
-	118, // 263: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
-	118, // 264: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
-	126, // 265: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
-	118, // 266: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
-	118, // 267: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
-	130, // 268: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
-	132, // 269: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
-	134, // 270: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
-	136, // 271: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
-	144, // 272: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
-	146, // 273: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
-	154, // 274: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
-	156, // 275: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
-	158, // 276: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
-	160, // 277: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
-	163, // 278: orbit.api.v1.OrbitService.GetActivity:output_type -> orbit.api.v1.GetActivityResponse
-	167, // 279: orbit.api.v1.OrbitService.ListPins:output_type -> orbit.api.v1.ListPinsResponse
-	170, // 280: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
-	173, // 281: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
-	176, // 282: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
-	179, // 283: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
-	182, // 284: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
-	240, // 285: orbit.api.v1.OrbitService.GetEffects:output_type -> orbit.api.v1.GetEffectsResponse
-	248, // 286: orbit.api.v1.OrbitService.SettleItems:output_type -> orbit.api.v1.SettleItemsResponse
-	246, // 287: orbit.api.v1.OrbitService.RetainExecution:output_type -> orbit.api.v1.RetainExecutionResponse
-	185, // 288: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
-	187, // 289: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
-	189, // 290: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
-	193, // 291: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
-	201, // 292: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
-	203, // 293: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
-	205, // 294: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
-	209, // 295: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
-	212, // 296: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
-	214, // 297: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
-	218, // 298: orbit.api.v1.OrbitService.DeleteKeyedSignals:output_type -> orbit.api.v1.DeleteKeyedSignalsResponse
-	221, // 299: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	221, // 300: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
-	223, // 301: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
-	226, // 302: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
-	229, // 303: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
-	226, // 304: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
-	226, // 305: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
-	226, // 306: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
-	234, // 307: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
-	236, // 308: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
-	1,   // 309: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
-	1,   // 310: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
-	212, // [212:311] is the sub-list for method output_type
-	113, // [113:212] is the sub-list for method input_type
-	113, // [113:113] is the sub-list for extension type_name
-	113, // [113:113] is the sub-list for extension extendee
-	0,   // [0:113] is the sub-list for field type_name
+	140, // 47: orbit.api.v1.ListProblemsResponse.expected_failures:type_name -> orbit.api.v1.ProblemGroup
+	141, // 48: orbit.api.v1.ProblemGroup.causes:type_name -> orbit.api.v1.ProblemCause
+	139, // 49: orbit.api.v1.ProblemCause.problem:type_name -> orbit.api.v1.Problem
+	43,  // 50: orbit.api.v1.ListBatchesResponse.batches:type_name -> orbit.api.v1.Batch
+	14,  // 51: orbit.api.v1.Explanation.summary:type_name -> orbit.api.v1.ExecutionSummary
+	150, // 52: orbit.api.v1.Explanation.units:type_name -> orbit.api.v1.UnitSummary
+	147, // 53: orbit.api.v1.Explanation.root_cause:type_name -> orbit.api.v1.RootCause
+	148, // 54: orbit.api.v1.Explanation.steps:type_name -> orbit.api.v1.StepSummary
+	16,  // 55: orbit.api.v1.Explanation.internal_error:type_name -> orbit.api.v1.Error
+	174, // 56: orbit.api.v1.Explanation.annotations:type_name -> orbit.api.v1.Annotation
+	213, // 57: orbit.api.v1.Explanation.limit:type_name -> orbit.api.v1.LimitWait
+	149, // 58: orbit.api.v1.StepSummary.counts:type_name -> orbit.api.v1.StatusCount
+	150, // 59: orbit.api.v1.StepSummary.unit:type_name -> orbit.api.v1.UnitSummary
+	16,  // 60: orbit.api.v1.UnitSummary.error:type_name -> orbit.api.v1.Error
+	151, // 61: orbit.api.v1.UnitSummary.wait:type_name -> orbit.api.v1.Wait
+	152, // 62: orbit.api.v1.Wait.unmatched:type_name -> orbit.api.v1.BufferedSignal
+	213, // 63: orbit.api.v1.Wait.limit:type_name -> orbit.api.v1.LimitWait
+	150, // 64: orbit.api.v1.SearchUnitsResponse.units:type_name -> orbit.api.v1.UnitSummary
+	150, // 65: orbit.api.v1.Unit.summary:type_name -> orbit.api.v1.UnitSummary
+	161, // 66: orbit.api.v1.CountStepsResponse.steps:type_name -> orbit.api.v1.StepCount
+	164, // 67: orbit.api.v1.GetActivityResponse.intervals:type_name -> orbit.api.v1.ActivityInterval
+	168, // 68: orbit.api.v1.GetActivityResponse.deployments:type_name -> orbit.api.v1.Deployment
+	254, // 69: orbit.api.v1.ActivityInterval.failures_by_code:type_name -> orbit.api.v1.ActivityInterval.FailuresByCodeEntry
+	167, // 70: orbit.api.v1.ReadChangesResponse.changes:type_name -> orbit.api.v1.ExecutionChange
+	171, // 71: orbit.api.v1.ListPinsResponse.pins:type_name -> orbit.api.v1.ChildPin
+	177, // 72: orbit.api.v1.MigrateExecutionResponse.obstacles:type_name -> orbit.api.v1.MigrationFinding
+	177, // 73: orbit.api.v1.MigrateExecutionResponse.warnings:type_name -> orbit.api.v1.MigrationFinding
+	186, // 74: orbit.api.v1.MigrateExecutionResponse.effects:type_name -> orbit.api.v1.Effect
+	35,  // 75: orbit.api.v1.CheckMigrationRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	180, // 76: orbit.api.v1.CheckMigrationResponse.obstacles:type_name -> orbit.api.v1.FindingGroup
+	180, // 77: orbit.api.v1.CheckMigrationResponse.warnings:type_name -> orbit.api.v1.FindingGroup
+	183, // 78: orbit.api.v1.RerunExecutionResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	241, // 79: orbit.api.v1.RerunExecutionResponse.if_succeeds:type_name -> orbit.api.v1.ForecastChange
+	241, // 80: orbit.api.v1.RerunExecutionResponse.if_fails:type_name -> orbit.api.v1.ForecastChange
+	186, // 81: orbit.api.v1.PreviewCommandResponse.effects:type_name -> orbit.api.v1.Effect
+	183, // 82: orbit.api.v1.PreviewCommandResponse.repeats:type_name -> orbit.api.v1.RepeatedWork
+	241, // 83: orbit.api.v1.PreviewCommandResponse.if_succeeds:type_name -> orbit.api.v1.ForecastChange
+	241, // 84: orbit.api.v1.PreviewCommandResponse.if_fails:type_name -> orbit.api.v1.ForecastChange
+	193, // 85: orbit.api.v1.DiffWorkflowResponse.from:type_name -> orbit.api.v1.ComparedVersion
+	193, // 86: orbit.api.v1.DiffWorkflowResponse.to:type_name -> orbit.api.v1.ComparedVersion
+	194, // 87: orbit.api.v1.DiffWorkflowResponse.changes:type_name -> orbit.api.v1.DefinitionChange
+	35,  // 88: orbit.api.v1.BacktestWorkflowRequest.filter:type_name -> orbit.api.v1.ExecutionFilter
+	197, // 89: orbit.api.v1.BacktestWorkflowResponse.groups:type_name -> orbit.api.v1.BacktestGroup
+	198, // 90: orbit.api.v1.BacktestGroup.examples:type_name -> orbit.api.v1.BacktestExample
+	255, // 91: orbit.api.v1.LimitSettings.overrides:type_name -> orbit.api.v1.LimitSettings.OverridesEntry
+	199, // 92: orbit.api.v1.Limit.settings:type_name -> orbit.api.v1.LimitSettings
+	202, // 93: orbit.api.v1.Limit.usage:type_name -> orbit.api.v1.LimitUsage
+	199, // 94: orbit.api.v1.SetLimitRequest.settings:type_name -> orbit.api.v1.LimitSettings
+	201, // 95: orbit.api.v1.SetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	201, // 96: orbit.api.v1.ListLimitsResponse.limits:type_name -> orbit.api.v1.Limit
+	201, // 97: orbit.api.v1.GetLimitResponse.limit:type_name -> orbit.api.v1.Limit
+	209, // 98: orbit.api.v1.GetLimitResponse.keys:type_name -> orbit.api.v1.LimitKey
+	210, // 99: orbit.api.v1.LimitKey.holders:type_name -> orbit.api.v1.Permit
+	210, // 100: orbit.api.v1.LimitKey.waiters:type_name -> orbit.api.v1.Permit
+	209, // 101: orbit.api.v1.LimitWait.usage:type_name -> orbit.api.v1.LimitKey
+	218, // 102: orbit.api.v1.ListKeyedSignalsResponse.signals:type_name -> orbit.api.v1.KeyedSignal
+	219, // 103: orbit.api.v1.ListKeyedSignalsResponse.waits:type_name -> orbit.api.v1.KeyedWait
+	228, // 104: orbit.api.v1.WebhookSettings.hmac:type_name -> orbit.api.v1.HmacSettings
+	227, // 105: orbit.api.v1.Webhook.settings:type_name -> orbit.api.v1.WebhookSettings
+	227, // 106: orbit.api.v1.CreateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	229, // 107: orbit.api.v1.ListWebhooksResponse.webhooks:type_name -> orbit.api.v1.Webhook
+	227, // 108: orbit.api.v1.UpdateWebhookRequest.settings:type_name -> orbit.api.v1.WebhookSettings
+	240, // 109: orbit.api.v1.ListWebhookDeliveriesResponse.deliveries:type_name -> orbit.api.v1.WebhookDelivery
+	244, // 110: orbit.api.v1.GetEffectsResponse.ledgers:type_name -> orbit.api.v1.RunLedger
+	245, // 111: orbit.api.v1.RunLedger.effects:type_name -> orbit.api.v1.LedgerEffect
+	246, // 112: orbit.api.v1.RunLedger.signals:type_name -> orbit.api.v1.LedgerSignal
+	247, // 113: orbit.api.v1.RunLedger.open_items:type_name -> orbit.api.v1.LedgerItem
+	247, // 114: orbit.api.v1.RunLedger.closed_items:type_name -> orbit.api.v1.LedgerItem
+	200, // 115: orbit.api.v1.LimitSettings.OverridesEntry.value:type_name -> orbit.api.v1.LimitOverride
+	2,   // 116: orbit.api.v1.OrbitService.RegisterWorkflows:input_type -> orbit.api.v1.RegisterWorkflowsRequest
+	5,   // 117: orbit.api.v1.OrbitService.ListWorkflows:input_type -> orbit.api.v1.ListWorkflowsRequest
+	8,   // 118: orbit.api.v1.OrbitService.GetWorkflow:input_type -> orbit.api.v1.GetWorkflowRequest
+	10,  // 119: orbit.api.v1.OrbitService.StartExecution:input_type -> orbit.api.v1.StartExecutionRequest
+	12,  // 120: orbit.api.v1.OrbitService.ListExecutions:input_type -> orbit.api.v1.ListExecutionsRequest
+	17,  // 121: orbit.api.v1.OrbitService.GetExecution:input_type -> orbit.api.v1.GetExecutionRequest
+	19,  // 122: orbit.api.v1.OrbitService.GetHistory:input_type -> orbit.api.v1.GetHistoryRequest
+	21,  // 123: orbit.api.v1.OrbitService.WaitExecution:input_type -> orbit.api.v1.WaitExecutionRequest
+	22,  // 124: orbit.api.v1.OrbitService.CancelExecution:input_type -> orbit.api.v1.CancelExecutionRequest
+	23,  // 125: orbit.api.v1.OrbitService.SignalExecution:input_type -> orbit.api.v1.SignalExecutionRequest
+	26,  // 126: orbit.api.v1.OrbitService.WaitReply:input_type -> orbit.api.v1.WaitReplyRequest
+	28,  // 127: orbit.api.v1.OrbitService.QueryExecution:input_type -> orbit.api.v1.QueryExecutionRequest
+	30,  // 128: orbit.api.v1.OrbitService.PauseExecution:input_type -> orbit.api.v1.PauseExecutionRequest
+	31,  // 129: orbit.api.v1.OrbitService.ResumeExecution:input_type -> orbit.api.v1.ResumeExecutionRequest
+	32,  // 130: orbit.api.v1.OrbitService.RedriveExecution:input_type -> orbit.api.v1.RedriveExecutionRequest
+	33,  // 131: orbit.api.v1.OrbitService.DeleteExecution:input_type -> orbit.api.v1.DeleteExecutionRequest
+	36,  // 132: orbit.api.v1.OrbitService.StartBatch:input_type -> orbit.api.v1.StartBatchRequest
+	41,  // 133: orbit.api.v1.OrbitService.GetBatch:input_type -> orbit.api.v1.GetBatchRequest
+	42,  // 134: orbit.api.v1.OrbitService.StopBatch:input_type -> orbit.api.v1.StopBatchRequest
+	45,  // 135: orbit.api.v1.OrbitService.GetCluster:input_type -> orbit.api.v1.GetClusterRequest
+	49,  // 136: orbit.api.v1.OrbitService.GetClusterPlan:input_type -> orbit.api.v1.GetClusterPlanRequest
+	53,  // 137: orbit.api.v1.OrbitService.GetClusterPlacement:input_type -> orbit.api.v1.GetClusterPlacementRequest
+	54,  // 138: orbit.api.v1.OrbitService.SetClusterReplicas:input_type -> orbit.api.v1.SetClusterReplicasRequest
+	59,  // 139: orbit.api.v1.OrbitService.TransferLeadership:input_type -> orbit.api.v1.TransferLeadershipRequest
+	63,  // 140: orbit.api.v1.OrbitService.LeaveCluster:input_type -> orbit.api.v1.LeaveClusterRequest
+	61,  // 141: orbit.api.v1.OrbitService.RaiseCluster:input_type -> orbit.api.v1.RaiseClusterRequest
+	64,  // 142: orbit.api.v1.OrbitService.DrainNode:input_type -> orbit.api.v1.DrainNodeRequest
+	66,  // 143: orbit.api.v1.OrbitService.CheckCluster:input_type -> orbit.api.v1.CheckClusterRequest
+	71,  // 144: orbit.api.v1.OrbitService.StartErasure:input_type -> orbit.api.v1.StartErasureRequest
+	72,  // 145: orbit.api.v1.OrbitService.GetErasure:input_type -> orbit.api.v1.GetErasureRequest
+	75,  // 146: orbit.api.v1.OrbitService.GetUsage:input_type -> orbit.api.v1.GetUsageRequest
+	78,  // 147: orbit.api.v1.OrbitService.CountExecutions:input_type -> orbit.api.v1.CountExecutionsRequest
+	80,  // 148: orbit.api.v1.OrbitService.ListUnits:input_type -> orbit.api.v1.ListUnitsRequest
+	82,  // 149: orbit.api.v1.OrbitService.ListRuns:input_type -> orbit.api.v1.ListRunsRequest
+	85,  // 150: orbit.api.v1.OrbitService.ListWorkers:input_type -> orbit.api.v1.ListWorkersRequest
+	88,  // 151: orbit.api.v1.OrbitService.DrainWorker:input_type -> orbit.api.v1.DrainWorkerRequest
+	91,  // 152: orbit.api.v1.OrbitService.ListQueues:input_type -> orbit.api.v1.ListQueuesRequest
+	94,  // 153: orbit.api.v1.OrbitService.InitCluster:input_type -> orbit.api.v1.InitClusterRequest
+	96,  // 154: orbit.api.v1.OrbitService.JoinCluster:input_type -> orbit.api.v1.JoinClusterRequest
+	98,  // 155: orbit.api.v1.OrbitService.SetLogLevel:input_type -> orbit.api.v1.SetLogLevelRequest
+	100, // 156: orbit.api.v1.OrbitService.GetMetrics:input_type -> orbit.api.v1.GetMetricsRequest
+	102, // 157: orbit.api.v1.OrbitService.CreateBackup:input_type -> orbit.api.v1.CreateBackupRequest
+	104, // 158: orbit.api.v1.OrbitService.ListBackups:input_type -> orbit.api.v1.ListBackupsRequest
+	106, // 159: orbit.api.v1.OrbitService.GetBackup:input_type -> orbit.api.v1.GetBackupRequest
+	107, // 160: orbit.api.v1.OrbitService.VerifyBackup:input_type -> orbit.api.v1.VerifyBackupRequest
+	109, // 161: orbit.api.v1.OrbitService.PruneBackups:input_type -> orbit.api.v1.PruneBackupsRequest
+	111, // 162: orbit.api.v1.OrbitService.RestoreCluster:input_type -> orbit.api.v1.RestoreClusterRequest
+	112, // 163: orbit.api.v1.OrbitService.GetRestore:input_type -> orbit.api.v1.GetRestoreRequest
+	114, // 164: orbit.api.v1.OrbitService.ResumeCluster:input_type -> orbit.api.v1.ResumeClusterRequest
+	117, // 165: orbit.api.v1.OrbitService.CreateSchedule:input_type -> orbit.api.v1.CreateScheduleRequest
+	121, // 166: orbit.api.v1.OrbitService.ListSchedules:input_type -> orbit.api.v1.ListSchedulesRequest
+	123, // 167: orbit.api.v1.OrbitService.GetSchedule:input_type -> orbit.api.v1.GetScheduleRequest
+	124, // 168: orbit.api.v1.OrbitService.UpdateSchedule:input_type -> orbit.api.v1.UpdateScheduleRequest
+	125, // 169: orbit.api.v1.OrbitService.DeleteSchedule:input_type -> orbit.api.v1.DeleteScheduleRequest
+	127, // 170: orbit.api.v1.OrbitService.PauseSchedule:input_type -> orbit.api.v1.PauseScheduleRequest
+	128, // 171: orbit.api.v1.OrbitService.ResumeSchedule:input_type -> orbit.api.v1.ResumeScheduleRequest
+	129, // 172: orbit.api.v1.OrbitService.TriggerSchedule:input_type -> orbit.api.v1.TriggerScheduleRequest
+	131, // 173: orbit.api.v1.OrbitService.BackfillSchedule:input_type -> orbit.api.v1.BackfillScheduleRequest
+	133, // 174: orbit.api.v1.OrbitService.PreviewSchedule:input_type -> orbit.api.v1.PreviewScheduleRequest
+	135, // 175: orbit.api.v1.OrbitService.ListProblems:input_type -> orbit.api.v1.ListProblemsRequest
+	143, // 176: orbit.api.v1.OrbitService.ListBatches:input_type -> orbit.api.v1.ListBatchesRequest
+	145, // 177: orbit.api.v1.OrbitService.ExplainExecution:input_type -> orbit.api.v1.ExplainExecutionRequest
+	153, // 178: orbit.api.v1.OrbitService.SearchUnits:input_type -> orbit.api.v1.SearchUnitsRequest
+	155, // 179: orbit.api.v1.OrbitService.GetUnit:input_type -> orbit.api.v1.GetUnitRequest
+	157, // 180: orbit.api.v1.OrbitService.EvaluateExpression:input_type -> orbit.api.v1.EvaluateExpressionRequest
+	159, // 181: orbit.api.v1.OrbitService.CountSteps:input_type -> orbit.api.v1.CountStepsRequest
+	162, // 182: orbit.api.v1.OrbitService.GetActivity:input_type -> orbit.api.v1.GetActivityRequest
+	165, // 183: orbit.api.v1.OrbitService.ReadChanges:input_type -> orbit.api.v1.ReadChangesRequest
+	169, // 184: orbit.api.v1.OrbitService.ListPins:input_type -> orbit.api.v1.ListPinsRequest
+	172, // 185: orbit.api.v1.OrbitService.GetCaller:input_type -> orbit.api.v1.GetCallerRequest
+	175, // 186: orbit.api.v1.OrbitService.MigrateExecution:input_type -> orbit.api.v1.MigrateExecutionRequest
+	178, // 187: orbit.api.v1.OrbitService.CheckMigration:input_type -> orbit.api.v1.CheckMigrationRequest
+	181, // 188: orbit.api.v1.OrbitService.RerunExecution:input_type -> orbit.api.v1.RerunExecutionRequest
+	184, // 189: orbit.api.v1.OrbitService.PreviewCommand:input_type -> orbit.api.v1.PreviewCommandRequest
+	242, // 190: orbit.api.v1.OrbitService.GetEffects:input_type -> orbit.api.v1.GetEffectsRequest
+	250, // 191: orbit.api.v1.OrbitService.SettleItems:input_type -> orbit.api.v1.SettleItemsRequest
+	248, // 192: orbit.api.v1.OrbitService.RetainExecution:input_type -> orbit.api.v1.RetainExecutionRequest
+	187, // 193: orbit.api.v1.OrbitService.WithdrawWorkflow:input_type -> orbit.api.v1.WithdrawWorkflowRequest
+	189, // 194: orbit.api.v1.OrbitService.ReinstateWorkflow:input_type -> orbit.api.v1.ReinstateWorkflowRequest
+	191, // 195: orbit.api.v1.OrbitService.DiffWorkflow:input_type -> orbit.api.v1.DiffWorkflowRequest
+	195, // 196: orbit.api.v1.OrbitService.BacktestWorkflow:input_type -> orbit.api.v1.BacktestWorkflowRequest
+	203, // 197: orbit.api.v1.OrbitService.SetLimit:input_type -> orbit.api.v1.SetLimitRequest
+	205, // 198: orbit.api.v1.OrbitService.ListLimits:input_type -> orbit.api.v1.ListLimitsRequest
+	207, // 199: orbit.api.v1.OrbitService.GetLimit:input_type -> orbit.api.v1.GetLimitRequest
+	211, // 200: orbit.api.v1.OrbitService.DeleteLimit:input_type -> orbit.api.v1.DeleteLimitRequest
+	214, // 201: orbit.api.v1.OrbitService.SignalByKey:input_type -> orbit.api.v1.SignalByKeyRequest
+	216, // 202: orbit.api.v1.OrbitService.ListKeyedSignals:input_type -> orbit.api.v1.ListKeyedSignalsRequest
+	220, // 203: orbit.api.v1.OrbitService.DeleteKeyedSignals:input_type -> orbit.api.v1.DeleteKeyedSignalsRequest
+	222, // 204: orbit.api.v1.OrbitService.CompleteDeferred:input_type -> orbit.api.v1.CompleteDeferredRequest
+	223, // 205: orbit.api.v1.OrbitService.FailDeferred:input_type -> orbit.api.v1.FailDeferredRequest
+	225, // 206: orbit.api.v1.OrbitService.StreamExecution:input_type -> orbit.api.v1.StreamExecutionRequest
+	230, // 207: orbit.api.v1.OrbitService.CreateWebhook:input_type -> orbit.api.v1.CreateWebhookRequest
+	231, // 208: orbit.api.v1.OrbitService.ListWebhooks:input_type -> orbit.api.v1.ListWebhooksRequest
+	233, // 209: orbit.api.v1.OrbitService.GetWebhook:input_type -> orbit.api.v1.GetWebhookRequest
+	234, // 210: orbit.api.v1.OrbitService.UpdateWebhook:input_type -> orbit.api.v1.UpdateWebhookRequest
+	235, // 211: orbit.api.v1.OrbitService.RotateWebhookSecret:input_type -> orbit.api.v1.RotateWebhookSecretRequest
+	236, // 212: orbit.api.v1.OrbitService.DeleteWebhook:input_type -> orbit.api.v1.DeleteWebhookRequest
+	238, // 213: orbit.api.v1.OrbitService.ListWebhookDeliveries:input_type -> orbit.api.v1.ListWebhookDeliveriesRequest
+	0,   // 214: orbit.api.v1.PayloadService.GetInput:input_type -> orbit.api.v1.GetPayloadRequest
+	0,   // 215: orbit.api.v1.PayloadService.GetOutput:input_type -> orbit.api.v1.GetPayloadRequest
+	3,   // 216: orbit.api.v1.OrbitService.RegisterWorkflows:output_type -> orbit.api.v1.RegisterWorkflowsResponse
+	6,   // 217: orbit.api.v1.OrbitService.ListWorkflows:output_type -> orbit.api.v1.ListWorkflowsResponse
+	9,   // 218: orbit.api.v1.OrbitService.GetWorkflow:output_type -> orbit.api.v1.GetWorkflowResponse
+	11,  // 219: orbit.api.v1.OrbitService.StartExecution:output_type -> orbit.api.v1.StartExecutionResponse
+	13,  // 220: orbit.api.v1.OrbitService.ListExecutions:output_type -> orbit.api.v1.ListExecutionsResponse
+	18,  // 221: orbit.api.v1.OrbitService.GetExecution:output_type -> orbit.api.v1.ExecutionState
+	20,  // 222: orbit.api.v1.OrbitService.GetHistory:output_type -> orbit.api.v1.GetHistoryResponse
+	18,  // 223: orbit.api.v1.OrbitService.WaitExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 224: orbit.api.v1.OrbitService.CancelExecution:output_type -> orbit.api.v1.ExecutionState
+	25,  // 225: orbit.api.v1.OrbitService.SignalExecution:output_type -> orbit.api.v1.SignalExecutionResponse
+	27,  // 226: orbit.api.v1.OrbitService.WaitReply:output_type -> orbit.api.v1.WaitReplyResponse
+	29,  // 227: orbit.api.v1.OrbitService.QueryExecution:output_type -> orbit.api.v1.QueryExecutionResponse
+	18,  // 228: orbit.api.v1.OrbitService.PauseExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 229: orbit.api.v1.OrbitService.ResumeExecution:output_type -> orbit.api.v1.ExecutionState
+	18,  // 230: orbit.api.v1.OrbitService.RedriveExecution:output_type -> orbit.api.v1.ExecutionState
+	34,  // 231: orbit.api.v1.OrbitService.DeleteExecution:output_type -> orbit.api.v1.DeleteExecutionResponse
+	37,  // 232: orbit.api.v1.OrbitService.StartBatch:output_type -> orbit.api.v1.StartBatchResponse
+	43,  // 233: orbit.api.v1.OrbitService.GetBatch:output_type -> orbit.api.v1.Batch
+	43,  // 234: orbit.api.v1.OrbitService.StopBatch:output_type -> orbit.api.v1.Batch
+	46,  // 235: orbit.api.v1.OrbitService.GetCluster:output_type -> orbit.api.v1.Cluster
+	50,  // 236: orbit.api.v1.OrbitService.GetClusterPlan:output_type -> orbit.api.v1.ClusterPlan
+	55,  // 237: orbit.api.v1.OrbitService.GetClusterPlacement:output_type -> orbit.api.v1.ClusterPlacement
+	55,  // 238: orbit.api.v1.OrbitService.SetClusterReplicas:output_type -> orbit.api.v1.ClusterPlacement
+	60,  // 239: orbit.api.v1.OrbitService.TransferLeadership:output_type -> orbit.api.v1.TransferLeadershipResponse
+	46,  // 240: orbit.api.v1.OrbitService.LeaveCluster:output_type -> orbit.api.v1.Cluster
+	62,  // 241: orbit.api.v1.OrbitService.RaiseCluster:output_type -> orbit.api.v1.RaiseClusterResponse
+	65,  // 242: orbit.api.v1.OrbitService.DrainNode:output_type -> orbit.api.v1.DrainNodeResponse
+	67,  // 243: orbit.api.v1.OrbitService.CheckCluster:output_type -> orbit.api.v1.CheckReport
+	73,  // 244: orbit.api.v1.OrbitService.StartErasure:output_type -> orbit.api.v1.Erasure
+	73,  // 245: orbit.api.v1.OrbitService.GetErasure:output_type -> orbit.api.v1.Erasure
+	76,  // 246: orbit.api.v1.OrbitService.GetUsage:output_type -> orbit.api.v1.Usage
+	79,  // 247: orbit.api.v1.OrbitService.CountExecutions:output_type -> orbit.api.v1.CountExecutionsResponse
+	81,  // 248: orbit.api.v1.OrbitService.ListUnits:output_type -> orbit.api.v1.ListUnitsResponse
+	83,  // 249: orbit.api.v1.OrbitService.ListRuns:output_type -> orbit.api.v1.ListRunsResponse
+	86,  // 250: orbit.api.v1.OrbitService.ListWorkers:output_type -> orbit.api.v1.ListWorkersResponse
+	89,  // 251: orbit.api.v1.OrbitService.DrainWorker:output_type -> orbit.api.v1.DrainWorkerResponse
+	92,  // 252: orbit.api.v1.OrbitService.ListQueues:output_type -> orbit.api.v1.ListQueuesResponse
+	95,  // 253: orbit.api.v1.OrbitService.InitCluster:output_type -> orbit.api.v1.InitClusterResponse
+	97,  // 254: orbit.api.v1.OrbitService.JoinCluster:output_type -> orbit.api.v1.JoinClusterResponse
+	99,  // 255: orbit.api.v1.OrbitService.SetLogLevel:output_type -> orbit.api.v1.SetLogLevelResponse
+	101, // 256: orbit.api.v1.OrbitService.GetMetrics:output_type -> orbit.api.v1.GetMetricsResponse
+	103, // 257: orbit.api.v1.OrbitService.CreateBackup:output_type -> orbit.api.v1.Backup
+	105, // 258: orbit.api.v1.OrbitService.ListBackups:output_type -> orbit.api.v1.ListBackupsResponse
+	103, // 259: orbit.api.v1.OrbitService.GetBackup:output_type -> orbit.api.v1.Backup
+	108, // 260: orbit.api.v1.OrbitService.VerifyBackup:output_type -> orbit.api.v1.VerifyBackupResponse
+	110, // 261: orbit.api.v1.OrbitService.PruneBackups:output_type -> orbit.api.v1.PruneBackupsResponse
+	113, // 262: orbit.api.v1.OrbitService.RestoreCluster:output_type -> orbit.api.v1.Restore
+	113, // 263: orbit.api.v1.OrbitService.GetRestore:output_type -> orbit.api.v1.Restore
+	115, // 264: orbit.api.v1.OrbitService.ResumeCluster:output_type -> orbit.api.v1.ResumeClusterResponse
+	118, // 265: orbit.api.v1.OrbitService.CreateSchedule:output_type -> orbit.api.v1.Schedule
+	122, // 266: orbit.api.v1.OrbitService.ListSchedules:output_type -> orbit.api.v1.ListSchedulesResponse
+	118, // 267: orbit.api.v1.OrbitService.GetSchedule:output_type -> orbit.api.v1.Schedule
+	118, // 268: orbit.api.v1.OrbitService.UpdateSchedule:output_type -> orbit.api.v1.Schedule
+	126, // 269: orbit.api.v1.OrbitService.DeleteSchedule:output_type -> orbit.api.v1.DeleteScheduleResponse
+	118, // 270: orbit.api.v1.OrbitService.PauseSchedule:output_type -> orbit.api.v1.Schedule
+	118, // 271: orbit.api.v1.OrbitService.ResumeSchedule:output_type -> orbit.api.v1.Schedule
+	130, // 272: orbit.api.v1.OrbitService.TriggerSchedule:output_type -> orbit.api.v1.TriggerScheduleResponse
+	132, // 273: orbit.api.v1.OrbitService.BackfillSchedule:output_type -> orbit.api.v1.BackfillScheduleResponse
+	134, // 274: orbit.api.v1.OrbitService.PreviewSchedule:output_type -> orbit.api.v1.PreviewScheduleResponse
+	136, // 275: orbit.api.v1.OrbitService.ListProblems:output_type -> orbit.api.v1.ListProblemsResponse
+	144, // 276: orbit.api.v1.OrbitService.ListBatches:output_type -> orbit.api.v1.ListBatchesResponse
+	146, // 277: orbit.api.v1.OrbitService.ExplainExecution:output_type -> orbit.api.v1.Explanation
+	154, // 278: orbit.api.v1.OrbitService.SearchUnits:output_type -> orbit.api.v1.SearchUnitsResponse
+	156, // 279: orbit.api.v1.OrbitService.GetUnit:output_type -> orbit.api.v1.Unit
+	158, // 280: orbit.api.v1.OrbitService.EvaluateExpression:output_type -> orbit.api.v1.EvaluateExpressionResponse
+	160, // 281: orbit.api.v1.OrbitService.CountSteps:output_type -> orbit.api.v1.CountStepsResponse
+	163, // 282: orbit.api.v1.OrbitService.GetActivity:output_type -> orbit.api.v1.GetActivityResponse
+	166, // 283: orbit.api.v1.OrbitService.ReadChanges:output_type -> orbit.api.v1.ReadChangesResponse
+	170, // 284: orbit.api.v1.OrbitService.ListPins:output_type -> orbit.api.v1.ListPinsResponse
+	173, // 285: orbit.api.v1.OrbitService.GetCaller:output_type -> orbit.api.v1.Caller
+	176, // 286: orbit.api.v1.OrbitService.MigrateExecution:output_type -> orbit.api.v1.MigrateExecutionResponse
+	179, // 287: orbit.api.v1.OrbitService.CheckMigration:output_type -> orbit.api.v1.CheckMigrationResponse
+	182, // 288: orbit.api.v1.OrbitService.RerunExecution:output_type -> orbit.api.v1.RerunExecutionResponse
+	185, // 289: orbit.api.v1.OrbitService.PreviewCommand:output_type -> orbit.api.v1.PreviewCommandResponse
+	243, // 290: orbit.api.v1.OrbitService.GetEffects:output_type -> orbit.api.v1.GetEffectsResponse
+	251, // 291: orbit.api.v1.OrbitService.SettleItems:output_type -> orbit.api.v1.SettleItemsResponse
+	249, // 292: orbit.api.v1.OrbitService.RetainExecution:output_type -> orbit.api.v1.RetainExecutionResponse
+	188, // 293: orbit.api.v1.OrbitService.WithdrawWorkflow:output_type -> orbit.api.v1.WithdrawWorkflowResponse
+	190, // 294: orbit.api.v1.OrbitService.ReinstateWorkflow:output_type -> orbit.api.v1.ReinstateWorkflowResponse
+	192, // 295: orbit.api.v1.OrbitService.DiffWorkflow:output_type -> orbit.api.v1.DiffWorkflowResponse
+	196, // 296: orbit.api.v1.OrbitService.BacktestWorkflow:output_type -> orbit.api.v1.BacktestWorkflowResponse
+	204, // 297: orbit.api.v1.OrbitService.SetLimit:output_type -> orbit.api.v1.SetLimitResponse
+	206, // 298: orbit.api.v1.OrbitService.ListLimits:output_type -> orbit.api.v1.ListLimitsResponse
+	208, // 299: orbit.api.v1.OrbitService.GetLimit:output_type -> orbit.api.v1.GetLimitResponse
+	212, // 300: orbit.api.v1.OrbitService.DeleteLimit:output_type -> orbit.api.v1.DeleteLimitResponse
+	215, // 301: orbit.api.v1.OrbitService.SignalByKey:output_type -> orbit.api.v1.SignalByKeyResponse
+	217, // 302: orbit.api.v1.OrbitService.ListKeyedSignals:output_type -> orbit.api.v1.ListKeyedSignalsResponse
+	221, // 303: orbit.api.v1.OrbitService.DeleteKeyedSignals:output_type -> orbit.api.v1.DeleteKeyedSignalsResponse
+	224, // 304: orbit.api.v1.OrbitService.CompleteDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	224, // 305: orbit.api.v1.OrbitService.FailDeferred:output_type -> orbit.api.v1.DeferredResultResponse
+	226, // 306: orbit.api.v1.OrbitService.StreamExecution:output_type -> orbit.api.v1.ExecutionUpdate
+	229, // 307: orbit.api.v1.OrbitService.CreateWebhook:output_type -> orbit.api.v1.Webhook
+	232, // 308: orbit.api.v1.OrbitService.ListWebhooks:output_type -> orbit.api.v1.ListWebhooksResponse
+	229, // 309: orbit.api.v1.OrbitService.GetWebhook:output_type -> orbit.api.v1.Webhook
+	229, // 310: orbit.api.v1.OrbitService.UpdateWebhook:output_type -> orbit.api.v1.Webhook
+	229, // 311: orbit.api.v1.OrbitService.RotateWebhookSecret:output_type -> orbit.api.v1.Webhook
+	237, // 312: orbit.api.v1.OrbitService.DeleteWebhook:output_type -> orbit.api.v1.DeleteWebhookResponse
+	239, // 313: orbit.api.v1.OrbitService.ListWebhookDeliveries:output_type -> orbit.api.v1.ListWebhookDeliveriesResponse
+	1,   // 314: orbit.api.v1.PayloadService.GetInput:output_type -> orbit.api.v1.GetPayloadResponse
+	1,   // 315: orbit.api.v1.PayloadService.GetOutput:output_type -> orbit.api.v1.GetPayloadResponse
+	216, // [216:316] is the sub-list for method output_type
+	116, // [116:216] is the sub-list for method input_type
+	116, // [116:116] is the sub-list for extension type_name
+	116, // [116:116] is the sub-list for extension extendee
+	0,   // [0:116] is the sub-list for field type_name
 }
 
 func init() { file_orbit_api_v1_orbit_proto_init() }
@@ -20509,6 +20926,7 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[131].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[133].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[135].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[136].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[138].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[139].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[140].OneofWrappers = []any{}
@@ -20527,66 +20945,68 @@ func file_orbit_api_v1_orbit_proto_init() {
 	file_orbit_api_v1_orbit_proto_msgTypes[156].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[162].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[164].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[166].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[168].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[170].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[165].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[167].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[169].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[171].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[172].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[173].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[174].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[175].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[176].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[177].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[178].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[179].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[180].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[181].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[182].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[183].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[184].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[185].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[186].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[188].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[189].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[191].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[192].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[193].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[194].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[195].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[196].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[197].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[198].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[199].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[200].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[204].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[206].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[202].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[203].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[207].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[209].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[210].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[211].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[212].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[213].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[214].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[215].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[216].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[218].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[220].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[221].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[222].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[223].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[224].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[225].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[226].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[227].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[228].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[229].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[230].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[231].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[232].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[234].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[235].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[237].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[241].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[242].OneofWrappers = []any{}
-	file_orbit_api_v1_orbit_proto_msgTypes[243].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[238].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[240].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[244].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[245].OneofWrappers = []any{}
 	file_orbit_api_v1_orbit_proto_msgTypes[246].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[247].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[248].OneofWrappers = []any{}
+	file_orbit_api_v1_orbit_proto_msgTypes[249].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_orbit_api_v1_orbit_proto_rawDesc), len(file_orbit_api_v1_orbit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   252,
+			NumMessages:   256,
 			NumExtensions: 0,
 			NumServices:   2,
 		},

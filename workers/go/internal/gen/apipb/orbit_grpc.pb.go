@@ -86,6 +86,7 @@ const (
 	OrbitService_EvaluateExpression_FullMethodName    = "/orbit.api.v1.OrbitService/EvaluateExpression"
 	OrbitService_CountSteps_FullMethodName            = "/orbit.api.v1.OrbitService/CountSteps"
 	OrbitService_GetActivity_FullMethodName           = "/orbit.api.v1.OrbitService/GetActivity"
+	OrbitService_ReadChanges_FullMethodName           = "/orbit.api.v1.OrbitService/ReadChanges"
 	OrbitService_ListPins_FullMethodName              = "/orbit.api.v1.OrbitService/ListPins"
 	OrbitService_GetCaller_FullMethodName             = "/orbit.api.v1.OrbitService/GetCaller"
 	OrbitService_MigrateExecution_FullMethodName      = "/orbit.api.v1.OrbitService/MigrateExecution"
@@ -189,6 +190,7 @@ type OrbitServiceClient interface {
 	EvaluateExpression(ctx context.Context, in *EvaluateExpressionRequest, opts ...grpc.CallOption) (*EvaluateExpressionResponse, error)
 	CountSteps(ctx context.Context, in *CountStepsRequest, opts ...grpc.CallOption) (*CountStepsResponse, error)
 	GetActivity(ctx context.Context, in *GetActivityRequest, opts ...grpc.CallOption) (*GetActivityResponse, error)
+	ReadChanges(ctx context.Context, in *ReadChangesRequest, opts ...grpc.CallOption) (*ReadChangesResponse, error)
 	ListPins(ctx context.Context, in *ListPinsRequest, opts ...grpc.CallOption) (*ListPinsResponse, error)
 	GetCaller(ctx context.Context, in *GetCallerRequest, opts ...grpc.CallOption) (*Caller, error)
 	MigrateExecution(ctx context.Context, in *MigrateExecutionRequest, opts ...grpc.CallOption) (*MigrateExecutionResponse, error)
@@ -899,6 +901,16 @@ func (c *orbitServiceClient) GetActivity(ctx context.Context, in *GetActivityReq
 	return out, nil
 }
 
+func (c *orbitServiceClient) ReadChanges(ctx context.Context, in *ReadChangesRequest, opts ...grpc.CallOption) (*ReadChangesResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ReadChangesResponse)
+	err := c.cc.Invoke(ctx, OrbitService_ReadChanges_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *orbitServiceClient) ListPins(ctx context.Context, in *ListPinsRequest, opts ...grpc.CallOption) (*ListPinsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(ListPinsResponse)
@@ -1279,6 +1291,7 @@ type OrbitServiceServer interface {
 	EvaluateExpression(context.Context, *EvaluateExpressionRequest) (*EvaluateExpressionResponse, error)
 	CountSteps(context.Context, *CountStepsRequest) (*CountStepsResponse, error)
 	GetActivity(context.Context, *GetActivityRequest) (*GetActivityResponse, error)
+	ReadChanges(context.Context, *ReadChangesRequest) (*ReadChangesResponse, error)
 	ListPins(context.Context, *ListPinsRequest) (*ListPinsResponse, error)
 	GetCaller(context.Context, *GetCallerRequest) (*Caller, error)
 	MigrateExecution(context.Context, *MigrateExecutionRequest) (*MigrateExecutionResponse, error)
@@ -1519,6 +1532,9 @@ func (UnimplementedOrbitServiceServer) CountSteps(context.Context, *CountStepsRe
 }
 func (UnimplementedOrbitServiceServer) GetActivity(context.Context, *GetActivityRequest) (*GetActivityResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetActivity not implemented")
+}
+func (UnimplementedOrbitServiceServer) ReadChanges(context.Context, *ReadChangesRequest) (*ReadChangesResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ReadChanges not implemented")
 }
 func (UnimplementedOrbitServiceServer) ListPins(context.Context, *ListPinsRequest) (*ListPinsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListPins not implemented")
@@ -2837,6 +2853,24 @@ func _OrbitService_GetActivity_Handler(srv interface{}, ctx context.Context, dec
 	return interceptor(ctx, in, info, handler)
 }
 
+func _OrbitService_ReadChanges_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ReadChangesRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(OrbitServiceServer).ReadChanges(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: OrbitService_ReadChanges_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(OrbitServiceServer).ReadChanges(ctx, req.(*ReadChangesRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _OrbitService_ListPins_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(ListPinsRequest)
 	if err := dec(in); err != nil {
@@ -3644,6 +3678,10 @@ var OrbitService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "GetActivity",
 			Handler:    _OrbitService_GetActivity_Handler,
+		},
+		{
+			MethodName: "ReadChanges",
+			Handler:    _OrbitService_ReadChanges_Handler,
 		},
 		{
 			MethodName: "ListPins",

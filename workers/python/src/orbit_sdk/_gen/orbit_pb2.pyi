@@ -1683,12 +1683,13 @@ class ListProblemsRequest(_message.Message):
     def __init__(self, workflow: _Optional[str] = ..., failed_since_ms: _Optional[int] = ..., partial: bool = ...) -> None: ...
 
 class ListProblemsResponse(_message.Message):
-    __slots__ = ("groups", "unreachable_nodes", "as_of_ms", "other_stalls", "limit_backlogs", "unavailable_shards", "read_only_shards", "warnings")
+    __slots__ = ("groups", "unreachable_nodes", "as_of_ms", "other_stalls", "limit_backlogs", "expected_failures", "unavailable_shards", "read_only_shards", "warnings")
     GROUPS_FIELD_NUMBER: _ClassVar[int]
     UNREACHABLE_NODES_FIELD_NUMBER: _ClassVar[int]
     AS_OF_MS_FIELD_NUMBER: _ClassVar[int]
     OTHER_STALLS_FIELD_NUMBER: _ClassVar[int]
     LIMIT_BACKLOGS_FIELD_NUMBER: _ClassVar[int]
+    EXPECTED_FAILURES_FIELD_NUMBER: _ClassVar[int]
     UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
     READ_ONLY_SHARDS_FIELD_NUMBER: _ClassVar[int]
     WARNINGS_FIELD_NUMBER: _ClassVar[int]
@@ -1697,10 +1698,11 @@ class ListProblemsResponse(_message.Message):
     as_of_ms: int
     other_stalls: _containers.RepeatedCompositeFieldContainer[StalledWork]
     limit_backlogs: _containers.RepeatedCompositeFieldContainer[LimitBacklog]
+    expected_failures: ProblemGroup
     unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
     read_only_shards: _containers.RepeatedScalarFieldContainer[int]
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, groups: _Optional[_Iterable[_Union[ProblemGroup, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ..., as_of_ms: _Optional[int] = ..., other_stalls: _Optional[_Iterable[_Union[StalledWork, _Mapping]]] = ..., limit_backlogs: _Optional[_Iterable[_Union[LimitBacklog, _Mapping]]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ..., read_only_shards: _Optional[_Iterable[int]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, groups: _Optional[_Iterable[_Union[ProblemGroup, _Mapping]]] = ..., unreachable_nodes: _Optional[_Iterable[int]] = ..., as_of_ms: _Optional[int] = ..., other_stalls: _Optional[_Iterable[_Union[StalledWork, _Mapping]]] = ..., limit_backlogs: _Optional[_Iterable[_Union[LimitBacklog, _Mapping]]] = ..., expected_failures: _Optional[_Union[ProblemGroup, _Mapping]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ..., read_only_shards: _Optional[_Iterable[int]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class LimitBacklog(_message.Message):
     __slots__ = ("limit", "workflow", "count", "at_least", "execution_id", "since_ms")
@@ -2089,7 +2091,14 @@ class GetActivityResponse(_message.Message):
     def __init__(self, interval_ms: _Optional[int] = ..., intervals: _Optional[_Iterable[_Union[ActivityInterval, _Mapping]]] = ..., deployments: _Optional[_Iterable[_Union[Deployment, _Mapping]]] = ...) -> None: ...
 
 class ActivityInterval(_message.Message):
-    __slots__ = ("start_ms", "started", "completed", "failed", "failed_attempts", "duration_p50_ms", "duration_p95_ms", "cancelled")
+    __slots__ = ("start_ms", "started", "completed", "failed", "failed_attempts", "duration_p50_ms", "duration_p95_ms", "cancelled", "expected_failures", "failures_by_code")
+    class FailuresByCodeEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
     START_MS_FIELD_NUMBER: _ClassVar[int]
     STARTED_FIELD_NUMBER: _ClassVar[int]
     COMPLETED_FIELD_NUMBER: _ClassVar[int]
@@ -2098,6 +2107,8 @@ class ActivityInterval(_message.Message):
     DURATION_P50_MS_FIELD_NUMBER: _ClassVar[int]
     DURATION_P95_MS_FIELD_NUMBER: _ClassVar[int]
     CANCELLED_FIELD_NUMBER: _ClassVar[int]
+    EXPECTED_FAILURES_FIELD_NUMBER: _ClassVar[int]
+    FAILURES_BY_CODE_FIELD_NUMBER: _ClassVar[int]
     start_ms: int
     started: int
     completed: int
@@ -2106,7 +2117,77 @@ class ActivityInterval(_message.Message):
     duration_p50_ms: int
     duration_p95_ms: int
     cancelled: int
-    def __init__(self, start_ms: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., duration_p50_ms: _Optional[int] = ..., duration_p95_ms: _Optional[int] = ..., cancelled: _Optional[int] = ...) -> None: ...
+    expected_failures: int
+    failures_by_code: _containers.ScalarMap[str, int]
+    def __init__(self, start_ms: _Optional[int] = ..., started: _Optional[int] = ..., completed: _Optional[int] = ..., failed: _Optional[int] = ..., failed_attempts: _Optional[int] = ..., duration_p50_ms: _Optional[int] = ..., duration_p95_ms: _Optional[int] = ..., cancelled: _Optional[int] = ..., expected_failures: _Optional[int] = ..., failures_by_code: _Optional[_Mapping[str, int]] = ...) -> None: ...
+
+class ReadChangesRequest(_message.Message):
+    __slots__ = ("cursor", "start", "workflows", "exclude_workflows", "kinds", "statuses", "attention", "limit", "wait_ms")
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    START_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
+    EXCLUDE_WORKFLOWS_FIELD_NUMBER: _ClassVar[int]
+    KINDS_FIELD_NUMBER: _ClassVar[int]
+    STATUSES_FIELD_NUMBER: _ClassVar[int]
+    ATTENTION_FIELD_NUMBER: _ClassVar[int]
+    LIMIT_FIELD_NUMBER: _ClassVar[int]
+    WAIT_MS_FIELD_NUMBER: _ClassVar[int]
+    cursor: str
+    start: str
+    workflows: _containers.RepeatedScalarFieldContainer[str]
+    exclude_workflows: _containers.RepeatedScalarFieldContainer[str]
+    kinds: _containers.RepeatedScalarFieldContainer[str]
+    statuses: _containers.RepeatedScalarFieldContainer[str]
+    attention: bool
+    limit: int
+    wait_ms: int
+    def __init__(self, cursor: _Optional[str] = ..., start: _Optional[str] = ..., workflows: _Optional[_Iterable[str]] = ..., exclude_workflows: _Optional[_Iterable[str]] = ..., kinds: _Optional[_Iterable[str]] = ..., statuses: _Optional[_Iterable[str]] = ..., attention: bool = ..., limit: _Optional[int] = ..., wait_ms: _Optional[int] = ...) -> None: ...
+
+class ReadChangesResponse(_message.Message):
+    __slots__ = ("changes", "cursor", "has_more", "unavailable_shards")
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
+    CURSOR_FIELD_NUMBER: _ClassVar[int]
+    HAS_MORE_FIELD_NUMBER: _ClassVar[int]
+    UNAVAILABLE_SHARDS_FIELD_NUMBER: _ClassVar[int]
+    changes: _containers.RepeatedCompositeFieldContainer[ExecutionChange]
+    cursor: str
+    has_more: bool
+    unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, changes: _Optional[_Iterable[_Union[ExecutionChange, _Mapping]]] = ..., cursor: _Optional[str] = ..., has_more: bool = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
+
+class ExecutionChange(_message.Message):
+    __slots__ = ("id", "kind", "time_ms", "execution_id", "created_at_ms", "run", "seq", "workflow", "version", "status", "attention", "error_code", "expected_failure", "open_items", "item_kinds")
+    ID_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    EXECUTION_ID_FIELD_NUMBER: _ClassVar[int]
+    CREATED_AT_MS_FIELD_NUMBER: _ClassVar[int]
+    RUN_FIELD_NUMBER: _ClassVar[int]
+    SEQ_FIELD_NUMBER: _ClassVar[int]
+    WORKFLOW_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    ATTENTION_FIELD_NUMBER: _ClassVar[int]
+    ERROR_CODE_FIELD_NUMBER: _ClassVar[int]
+    EXPECTED_FAILURE_FIELD_NUMBER: _ClassVar[int]
+    OPEN_ITEMS_FIELD_NUMBER: _ClassVar[int]
+    ITEM_KINDS_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    kind: str
+    time_ms: int
+    execution_id: str
+    created_at_ms: int
+    run: int
+    seq: int
+    workflow: str
+    version: str
+    status: str
+    attention: bool
+    error_code: str
+    expected_failure: bool
+    open_items: int
+    item_kinds: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., time_ms: _Optional[int] = ..., execution_id: _Optional[str] = ..., created_at_ms: _Optional[int] = ..., run: _Optional[int] = ..., seq: _Optional[int] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., status: _Optional[str] = ..., attention: bool = ..., error_code: _Optional[str] = ..., expected_failure: bool = ..., open_items: _Optional[int] = ..., item_kinds: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Deployment(_message.Message):
     __slots__ = ("version", "deployed_at_ms")
