@@ -41,7 +41,7 @@ def sent(call, *arguments, **options):
     return raised.value.args[0]
 
 
-@pytest.mark.parametrize("value", [["a", "b"], ("a",), {"a"}, {"gt": 1}, None, math.nan, object()])
+@pytest.mark.parametrize("value", [[["a"]], ["a", None], {"gt": 1}, None, math.nan, object()])
 def test_an_attribute_value_must_be_a_scalar(client, value):
     for call in (client.count_executions, client.list_page):
         with pytest.raises(TypeError, match="the attribute 'plan' takes one string, number, boolean or datetime"):

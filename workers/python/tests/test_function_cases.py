@@ -12,7 +12,7 @@ import pytest
 from orbit_nodes.sandbox import orbit
 from orbit_sdk import Worker, testing
 from orbit_sdk._functions import stdio
-from trip_functions import noisy, outer_variable, tour, trip
+from trip_functions import noisy, outer_variable, review, tour, trip
 
 PAY = {"trip.pay": {"output": 5}}
 PAID = {"input": {"cents": 5, "refunds": True}, "mocks": PAY, "expect": {"status": "completed", "output": 5}}
@@ -30,6 +30,12 @@ def test_mocks_see_the_input_of_an_inline_step():
 def test_failure_compensates():
     expect = {"status": "failed", "error": "DOWN", "calls": {"bank.refund": 1, "hotel.cancel": 1}}
     testing.run_case(trip, PAID | {"mocks": PAY | {"trip.confirm": {"error": {"code": "DOWN"}}}, "expect": expect})
+
+
+def test_a_case_compares_the_final_attributes():
+    testing.run_case(review, {"expect": {"status": "completed", "attributes": {"stage": "done"}}})
+    with pytest.raises(AssertionError, match="stage"):
+        testing.run_case(review, {"expect": {"status": "completed", "attributes": {"stage": "new"}}})
 
 
 def test_child_functions_run_their_code():

@@ -69,6 +69,13 @@ async def till(_, ctx):
     return message.payload
 
 
+@worker.function("review", attributes={"stage": {"type": "string", "mutable": True}})
+async def review(_, ctx):
+    await ctx.set_attributes("begin", {"stage": "new"})
+    await ctx.sleep("wait", "1d")
+    await ctx.set_attributes("end", {"stage": "done"})
+
+
 @dataclass
 class Ticket:
     id: str = field(default_factory=lambda: uuid4().hex)

@@ -5,13 +5,14 @@ from ._blob_ref import BlobRef
 from ._blobs.stores import BlobStore, FolderStore, S3Store
 from ._blobs.transfer import Blobs
 from ._callbacks import DeferredResult, KeyedSignal
+from ._changes import Change, ChangeOptions, ChangePage
 from ._client import Client
 from ._context import CancelReason, Context, LogFilter, current_context
 from ._errors import ExecutionFailed, Failure, OrbitError
 from ._execution import Execution
 from ._functions.context import FunctionContext
 from ._functions.current import current_function_context
-from ._functions.definition import Function
+from ._functions.definition import Attribute, Function
 from ._functions.options import Compensation, Retry
 from ._functions.received import ReceivedSignal
 from ._functions.step import Done, RaceResult, Step, StepFailed
@@ -28,11 +29,15 @@ from ._worker import Worker
 __version__ = "0.9.0"
 __all__ = [
     "HTTP",
+    "Attribute",
     "BlobRef",
     "BlobStore",
     "Blobs",
     "Call",
     "CancelReason",
+    "Change",
+    "ChangeOptions",
+    "ChangePage",
     "Client",
     "Compensation",
     "Context",

@@ -7,16 +7,17 @@ from datetime import datetime, timedelta
 from pathlib import Path
 from typing import Any, Self, TypeVar, Unpack, overload
 
-from . import _deploy, _execution, _json, _listing, _start, _times
+from . import _changes, _deploy, _execution, _json, _listing, _start, _times
 from ._blobs.transfer import Blobs, Payloads
 from ._callbacks import DeferredResult, KeyedSignal
+from ._changes import ChangeOptions, ChangePage
 from ._errors import Failure
 from ._execution import Execution
 from ._functions.definition import Function
 from ._gen import orbit_pb2 as pb
 from ._interceptor import Interceptor
 from ._listing import Count, ExecutionSummary, Filter, Page
-from ._rpc import Rpc
+from ._rpc import ATTEMPT_SECONDS, Rpc
 from ._schedule import Schedule, ScheduleState, schedule_state
 from ._start import StartOptions
 from ._stub import Stub
@@ -235,6 +236,27 @@ class Client:
         response = await self._rpc.call("OrbitService/CountExecutions", request, pb.CountExecutionsResponse)
         _listing.log_warnings(response.warnings)
         return Count(response.count, response.at_least)
+
+    async def read_changes(
+        self, *, cursor: str | None = None, wait: timedelta | float = 0, **options: Unpack[ChangeOptions]
+    ) -> ChangePage:
+        """Returns the page of the change feed after `cursor`. With a cursor, it waits up to `wait` seconds for a match.
+
+        Raises `OrbitError` with the code CURSOR_EXPIRED if changes after the cursor are no longer kept.
+        """
+        request = _changes.request(cursor, _times.duration_ms("wait", wait), options)
+        timeout = ATTEMPT_SECONDS + request.wait_ms / 1000
+        response = await self._rpc.call("OrbitService/ReadChanges", request, pb.ReadChangesResponse, timeout=timeout)
+        return _changes.page(response)
+
+    async def follow_changes(
+        self, *, cursor: str | None = None, **options: Unpack[ChangeOptions]
+    ) -> AsyncIterator[ChangePage]:
+        """Yields the pages of `read_changes` without end, including empty ones, whose cursor has advanced too."""
+        while True:
+            page = await self.read_changes(cursor=cursor, wait=_changes.FOLLOW_WAIT_SECONDS, **options)
+            yield page
+            cursor = page.cursor
 
     def schedule(self, id: str) -> Schedule:
         """Returns the handle of a new or existing schedule, without a request."""

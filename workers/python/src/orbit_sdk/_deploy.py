@@ -50,9 +50,20 @@ def _accepts(registered: dict[str, Any], new: dict[str, Any]) -> bool:
     old_signals, new_signals = registered.get("signals") or {}, new.get("signals", {})
     return (
         _contract(registered, new["name"]) == _contract(new, new["name"])
+        and sorted(registered.get("expected_failures", ())) == new.get("expected_failures", [])
+        and _attributes(registered, new) == _attributes(new, new)
         and old_signals.keys() == new_signals.keys()
         and all(_extends(_bare(schema), _bare(old_signals[name])) for name, schema in new_signals.items())
     )
+
+
+def _attributes(definition: dict[str, Any], new: dict[str, Any]) -> Any:
+    """Omits the fixed attributes that the code does not declare. A user may have added those to the document."""
+    return {
+        name: (it["type"], it.get("value"), it.get("mutable", False))
+        for name, it in definition.get("attributes", {}).items()
+        if it.get("mutable") or name in new.get("attributes", {})
+    }
 
 
 def _contract(definition: dict[str, Any], name: str) -> Any:

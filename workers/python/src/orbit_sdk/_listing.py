@@ -1,5 +1,6 @@
 """Filters and results of requests that list or count."""
 
+import json
 import logging
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -9,13 +10,16 @@ from typing import Any, TypedDict
 from . import _json, _times
 from ._gen import orbit_pb2 as pb
 
+AttributeValue = str | int | float | bool | datetime
+
 
 class Filter(TypedDict, total=False):
     """Keywords that select executions. An execution must match all that are given and not None."""
 
     status: str | Sequence[str] | None
     """One status, or any of several."""
-    workflow: str | None
+    workflow: str | Sequence[str] | None
+    """One workflow, or any of several."""
     version: str | None
     schedule: str | None
     """The id of the schedule that started the execution."""
@@ -25,7 +29,21 @@ class Filter(TypedDict, total=False):
     """Created before this time."""
     attention: bool | None
     """If true, only executions with suspended units."""
-    attributes: Mapping[str, str | int | float | bool | datetime] | None
+    attributes: Mapping[str, AttributeValue | Sequence[AttributeValue]] | None
+    """A list matches any of its values. A key such as `amount.gt` compares, and `*` stands for any attribute."""
+    problem: str | None
+    """A kind of problem, such as `no_worker`, or `stuck` for any that blocks an unfinished execution."""
+    error_code: str | None
+    """Failed with this code, or has a suspended or retrying step with it."""
+    parent: str | None
+    """The id of the parent execution."""
+    id_prefix: str | None
+    step: str | None
+    """Is at this step, as `orbit steps` names it."""
+    finished_since: datetime | None
+    """Ended at or after this time."""
+    finished_until: datetime | None
+    """Ended before this time."""
 
 
 @dataclass(frozen=True)
@@ -75,23 +93,44 @@ class RunSummary:
 
 def filter_fields(filter: Filter) -> tuple[dict[str, Any], list[str]]:
     """The fields of an `ExecutionFilter`, and the statuses if there are several."""
-    if unknown := filter.keys() - Filter.__optional_keys__:
-        raise TypeError(f"unknown filter {min(unknown)!r}; use {', '.join(Filter.__annotations__)}")
-    status, since, until = filter.get("status"), filter.get("since"), filter.get("until")
-    statuses = [name.upper() for name in ([status] if isinstance(status, str) else status or ())]
-    if status is not None and not statuses:
-        raise ValueError("status is empty; pass None to match every status")
+    check_keywords(filter, Filter)
+    since, until = filter.get("since"), filter.get("until")
+    statuses = [name.upper() for name in one_or_several("status", filter.get("status"))]
+    workflows = one_or_several("workflow", filter.get("workflow"))
+    attributes = dict(_condition(name, value) for name, value in (filter.get("attributes") or {}).items())
+    # An older node refuses these keys, whereas it would ignore a new field.
+    if len(workflows) > 1:
+        if any(not name or "," in name for name in workflows):
+            raise ValueError(f"a workflow name cannot be empty or have a comma; got {workflows!r}")
+        attributes["$workflows"] = ",".join(workflows)
+    if (step := filter.get("step")) is not None:
+        attributes["$step"] = step
+    ends = {"finished_since": filter.get("finished_since"), "finished_until": filter.get("finished_until")}
+    for name, time in ends.items():
+        if time is not None:
+            attributes[f"${name}"] = str(_times.unix_ms(name, time))
     fields = {
         "status": statuses.pop() if len(statuses) == 1 else None,
-        "workflow": filter.get("workflow"),
-        "version": filter.get("version"),
-        "schedule": filter.get("schedule"),
+        "workflow": workflows[0] if len(workflows) == 1 else None,
         "since_ms": since and _times.unix_ms("since", since),
         "until_ms": until and _times.unix_ms("until", until),
-        "attention": filter.get("attention"),
-        "attributes": {name: _attribute(name, value) for name, value in (filter.get("attributes") or {}).items()},
+        "attributes": attributes,
     }
-    return fields, statuses
+    plain = ("version", "schedule", "attention", "problem", "error_code", "parent", "id_prefix")
+    return fields | {name: filter.get(name) for name in plain}, statuses
+
+
+def check_keywords(filter: Mapping[str, object], allowed: Any) -> None:
+    if unknown := filter.keys() - allowed.__optional_keys__:
+        raise TypeError(f"unknown filter {min(unknown)!r}; use {', '.join(allowed.__annotations__)}")
+
+
+def one_or_several(name: str, value: str | Sequence[str] | None) -> list[str]:
+    """Refuses an empty list, which a node would take for no filter."""
+    values = [value] if isinstance(value, str) else list(value or ())
+    if value is not None and not values:
+        raise ValueError(f"{name} is empty; pass None to match every {name}")
+    return values
 
 
 def execution_summary(summary: pb.ExecutionSummary) -> ExecutionSummary:
@@ -117,12 +156,22 @@ def run_summary(run: pb.RunSummary) -> RunSummary:
     return RunSummary(run.run, run.status, to_time(run.created_at_ms), finished_at)
 
 
+def _condition(name: str, value: object) -> tuple[str, str]:
+    """An entry of the filter's `attributes`."""
+    if not isinstance(value, list | tuple | set | frozenset):
+        return name, _attribute(name, value)
+    if not value:
+        raise ValueError(f"the list for the attribute {name!r} is empty; omit it to match every value")
+    texts = [_attribute(name, item) for item in value]
+    return f"{name.removesuffix('.in')}.in", json.dumps(texts, ensure_ascii=False, separators=(",", ":"))
+
+
 def _attribute(name: str, value: object) -> str:
     """A value such as an enum or a UUID has the same text as in an input."""
     subject = f"the attribute {name!r}"
     if isinstance(value, datetime):
         return _times.rfc_3339(subject, value)
-    message = f"{subject} takes one string, number, boolean or datetime; got {value!r}"
+    message = f"{subject} takes one string, number, boolean or datetime, or a list of them; got {value!r}"
     try:
         encoded = _json.encode(value)
     except (TypeError, ValueError) as error:

@@ -15,7 +15,7 @@ METHODS = {
     for method in service.methods
     if not method.server_streaming
 }
-READ_ONLY_PREFIXES = ("Get", "List", "Count", "Query", "Wait", "Check", "Preview")
+READ_ONLY_PREFIXES = ("Get", "List", "Count", "Read", "Query", "Wait", "Check", "Preview")
 
 
 class Stub:

@@ -177,6 +177,8 @@ class SyncClient:
     list_executions = _iterating(Client.list_executions)
     list_page = _blocking(Client.list_page)
     count_executions = _blocking(Client.count_executions)
+    read_changes = _blocking(Client.read_changes)
+    follow_changes = _iterating(Client.follow_changes)
     list_schedules = _iterating(Client.list_schedules)
 
 

@@ -6,7 +6,7 @@ import math
 import socket
 import threading
 import time
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
 from datetime import timedelta
@@ -20,7 +20,7 @@ from ._completion_tokens import CompletionTokens
 from ._connection import Connection
 from ._executor import Executor
 from ._functions.context import FunctionContext
-from ._functions.definition import Function, Use, Uses
+from ._functions.definition import Attribute, Function, Use, Uses
 from ._functions.replay import IDLE_SECONDS
 from ._functions.runner import Parking, Runner
 from ._functions.targets import In, Out
@@ -117,21 +117,26 @@ class Worker:
         also_serves: Sequence[str] = (),
         stable_keys: bool = False,
         retain_open_items: bool = False,
+        attributes: Mapping[str, Attribute] | None = None,
+        expected_failures: Sequence[str] = (),
     ) -> Callable[[Callable[[In, FunctionContext], Awaitable[Out]]], Function[In, Out]]:
         """Registers the decorated `async def`, which takes `(input, ctx)`, as a durable function.
 
         `uses` lists its tasks, compensations, children and signals. `retired` names the steps that were removed from
-        the code. `also_serves` lists older versions whose executions this code continues. `stable_keys` and
-        `retain_open_items` set the document's fields of these names.
+        the code. `also_serves` lists older versions whose executions this code continues. The other keywords set
+        the document's fields of their names.
         """
         if not isinstance(name, str) or not name:
             raise TypeError('a function needs a name, as in @worker.function("order")')
+        if isinstance(expected_failures, str):
+            raise TypeError("expected_failures is a list of error codes")
 
         def register(code: Callable[[In, FunctionContext], Awaitable[Out]]) -> Function[In, Out]:
             if self._started:
                 raise RuntimeError("register all functions before the worker starts")
             function = Function(code, name, version, Uses(uses, self._handlers), retired, also_serves, self._options)
             function._flags = {"stable_keys": bool(stable_keys), "retain_open_items": bool(retain_open_items)}
+            function._attributes, function._expected_failures = dict(attributes or {}), sorted(set(expected_failures))
             if taken := self._functions.keys() & function._contracts:
                 raise ValueError(f"{name}@{min(taken)[1]} already has a function")
             self._functions |= dict.fromkeys(function._contracts, function)

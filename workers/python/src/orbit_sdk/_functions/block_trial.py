@@ -21,7 +21,7 @@ from .step import Request
 from .trials import BASE_ROUNDS, ROUNDS_PER_STEP
 
 # A run loses nothing if it omits these.
-HARMLESS = ("value", "publish", "iteration")
+HARMLESS = ("value", "publish", "attributes", "iteration")
 
 
 class BlockTrial(Replay):

@@ -13,7 +13,7 @@ from random import Random
 from typing import Any, NoReturn, TypeVar, Unpack, overload
 from uuid import UUID
 
-from .. import _failures, _json
+from .. import _failures, _json, _times
 from .._handler import Handler, _accepts
 from . import blocks, captured, detached, hints, journal, unwinding
 from .body_types import Body, Json, NotLambda, P, S, TakesContext, TakesInput, TakesNothing
@@ -248,6 +248,12 @@ class FunctionContext:
             request.decode = lambda value, path: None
         return Step(self._replay, request)
 
+    def set_attributes(self, name: str, values: Mapping[str, object], **options: Unpack[NameOptions]) -> Step[None]:
+        """Sets mutable attributes of the execution, in a step called `name`. None clears one."""
+        with self._request("attributes", name, options, NameOptions, values) as request:
+            request.decode = lambda value, path: None
+        return Step(self._replay, request)
+
     def now(self, **options: Unpack[NameOptions]) -> Step[datetime]:
         """Records and returns the node's time, in UTC."""
         with self._request("value", "now", options, NameOptions) as request:
@@ -297,7 +303,7 @@ class FunctionContext:
         try:
             self._set_names(request)
             request.user_key = None if options.get("key") is None else key_text(options["key"])
-            request.input = _encode_input(input)
+            request.input = _encode_input(_attribute_values(input) if kind == "attributes" else input)
             request.spec |= spec_fields(options, allowed, self._uses) | journal.input_fields(request.input)
             self._replay.journal.assign_key(request, scope)
             yield request
@@ -342,6 +348,16 @@ def _decode_signal(name: str, decode: _json.Decoder, value: Any, path: str) -> A
 def _is_final(request: Request, classes: tuple[type[BaseException], ...], error: BaseException) -> bool:
     request.raised = type(error)
     return any(isinstance(it, classes) for it in (error, *_failures._leaves(error, _failures.MAX_DEPTH)))
+
+
+def _attribute_values(values: object) -> dict[str, object]:
+    """A time is in milliseconds since 1970."""
+    if not isinstance(values, Mapping):
+        raise TypeError(f'the attributes are a dict, such as {{"stage": "paid"}}; got {values!r}')
+    return {
+        name: round(_times.with_zone(name, value).timestamp() * 1000) if isinstance(value, datetime) else value
+        for name, value in values.items()
+    }
 
 
 def _encode_input(input: Any) -> bytes:

@@ -2,7 +2,7 @@
 
 import inspect
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Literal, NotRequired, TypedDict
 
 from .._handler import Handler, Options, _accepts
 from . import hints, lint
@@ -13,6 +13,16 @@ if TYPE_CHECKING:
     from .context import FunctionContext
 
 Use = Target[Any, Any] | Signal[Any, Any] | Sends | Callable[..., Any]
+
+
+class Attribute(TypedDict):
+    """The declaration of a searchable attribute, as in a document."""
+
+    type: Literal["string", "integer", "number", "boolean", "time"]
+    value: NotRequired[str]
+    """An expression such as `input.customer`, evaluated at the start. A mutable attribute needs none."""
+    mutable: NotRequired[bool]
+    """Lets `ctx.set_attributes` change it."""
 
 
 class Function(Target[In, Out]):
@@ -44,6 +54,8 @@ class Function(Target[In, Out]):
         self._uses, self._retired, self._options = uses, frozenset(step_id(name) for name in retired if name), options
         self._contracts = [(f"{name}()", served) for served in (version, *also_serves)]
         self._flags: Mapping[str, bool] = {}  # Top-level fields of the document.
+        self._attributes: Mapping[str, Attribute] = {}
+        self._expected_failures: Sequence[str] = ()
 
 
 class Uses:

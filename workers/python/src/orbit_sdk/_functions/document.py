@@ -42,6 +42,8 @@ def document(function: Function[Any, Any]) -> dict[str, Any]:
         "name": function.name,
         "version": function.version,
         **function._flags,
+        "attributes": function._attributes,
+        "expected_failures": function._expected_failures,
         "input": {},
         **schemas,
         "tasks": {name: {"version": task.version} for name, task in lists["tasks"].items() if name != HTTP.name},

@@ -319,8 +319,8 @@ class Replay:
         self.note_recorded(request, recorded)
         if request.accepts_recorded and has_changed(request, recorded):
             self._guard(request, recorded)
-        # A published value is no effect. In a test the code is unchanged, so another value shows a broken rule.
-        request.accepts_recorded |= request.kind == "publish" and not self.is_mocked
+        # These values are no effects. In a test the code is unchanged, so another value shows a broken rule.
+        request.accepts_recorded |= request.kind in ("publish", "attributes") and not self.is_mocked
         is_compared = not (request.is_skipped or request.kind == "iteration")
         if message := is_compared and (difference(request, recorded) or self.journal.describe_reordering(request)):
             self.fail(message, "FUNCTION_DIVERGED")
