@@ -1,5 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { type Blobs, type Payloads, payloadsOf } from "./blobs/transfer.js";
+import { changePage, changesRequest, FOLLOW_WAIT_MS } from "./changes.js";
+import type { ChangeFilter, ChangeOptions, ChangePage } from "./changes.js";
 import { type Failure, OrbitError } from "./errors.js";
 import { Execution } from "./execution.js";
 import { Failover } from "./failover.js";
@@ -249,6 +251,24 @@ export class Client {
     const { count, atLeast, warnings } = await this.#nodes.call(api.countExecutions, request, options);
     warnAboutFilter(warnings);
     return { count: Number(count), atLeast };
+  }
+
+  /** One page of the change feed. Throws an OrbitError with CURSOR_EXPIRED if changes after the cursor are gone. */
+  async readChanges(filter: ChangeFilter = {}, options: ChangeOptions = {}): Promise<ChangePage> {
+    const request = changesRequest(filter, options);
+    return changePage(await this.#nodes.call(api.readChanges, request, options, { waitMs: options.waitMs }));
+  }
+
+  /** Yields the pages of `readChanges` without end, including empty ones, whose cursor has advanced too. */
+  async *followChanges(
+    filter: ChangeFilter = {},
+    options: Omit<ChangeOptions, "waitMs"> = {},
+  ): AsyncGenerator<ChangePage, void> {
+    for (let { cursor } = options; ;) {
+      const page = await this.readChanges(filter, { ...options, cursor, waitMs: FOLLOW_WAIT_MS });
+      cursor = page.cursor;
+      yield page;
+    }
   }
 
   /** A handle for an existing execution. */

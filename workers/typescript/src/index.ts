@@ -2,6 +2,7 @@ export { type BlobRef, isBlobRef } from "./blobs/reference.js";
 export { type BlobStore, FolderStore, type S3Api, S3Store } from "./blobs/stores.js";
 export type { FolderStoreOptions, S3StoreOptions } from "./blobs/stores.js";
 export { type BlobOptions, Blobs } from "./blobs/transfer.js";
+export type { Change, ChangeFilter, ChangeOptions, ChangePage } from "./changes.js";
 export { Client } from "./client.js";
 export type { ClientOptions, ListOptions, SignalWithStartOptions, StartOptions } from "./client.js";
 export type { DeferredResult, KeyedSignal, SignalByKeyOptions } from "./client.js";
@@ -18,7 +19,7 @@ export type { ReceivedSignal, StepPromise, WaitOptions } from "./functions/conte
 export type { BodyOptions, ErrorClass, InlineStepOptions, StartStepOptions } from "./functions/context.js";
 export { currentFunctionContext } from "./functions/current.js";
 export { httpTask, sends, signalRef, taskRef, workflowRef } from "./functions/definition.js";
-export type { Contract, Dependency, FunctionDefinition, FunctionOptions } from "./functions/definition.js";
+export type { Attribute, Contract, Dependency, FunctionDefinition, FunctionOptions } from "./functions/definition.js";
 export type { HttpRequest, HttpResponse, SignalRef, Target, TargetRef } from "./functions/definition.js";
 export type { Json } from "./functions/json-type.js";
 export type { Call, Interceptor } from "./interceptor.js";

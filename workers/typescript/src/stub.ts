@@ -3,7 +3,7 @@ import type { Failover } from "./failover.js";
 import { OrbitService, PayloadService } from "./gen/orbit/api/v1/orbit_pb.js";
 import type { CallOptions } from "./options.js";
 
-const READ_ONLY = /^(Get|List|Count|Query|Wait|Check|Preview)/;
+const READ_ONLY = /^(Get|List|Count|Read|Query|Wait|Check|Preview)/;
 
 type Methods<S extends DescService> = {
   readonly [Name in Exclude<keyof S["method"], "streamExecution">]: S["method"][Name] extends {

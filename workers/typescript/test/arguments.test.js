@@ -9,11 +9,11 @@ import { deferred, oneStep, serve, version } from "./support.js";
 const node = sharedNode();
 
 test("a filter value must be a scalar", async () => {
-  const values = [["a", "b"], [], new Set(["a"]), { gt: 1 }, Object.create(null), () => "a", NaN, new Date(NaN)];
+  const values = [["a", {}], new Set(["a"]), { gt: 1 }, Object.create(null), () => "a", NaN, new Date(NaN)];
   for (const plan of [...values, null, undefined]) {
     await assert.rejects(node.client.countExecutions({ attributes: { plan } }), /the attribute "plan" takes one/);
   }
-  for (const name of ["workflow", "version", "schedule"]) {
+  for (const name of ["version", "schedule", "parent", "step"]) {
     await assert.rejects(node.client.listPage({ [name]: ["a", "b"] }), new RegExp(`the filter ${name} takes one`));
   }
   await assert.rejects(node.client.countExecutions({ attributes: new Map([["plan", "a"]]) }), /must be an object/);

@@ -249,6 +249,12 @@ export interface FunctionContext<Input = unknown> {
   ): Result<R, L>;
   /** Sets the value of the query `name`. */
   publish(name: string, value: unknown, options?: IdentityOptions): StepPromise<null>;
+  /** Sets mutable attributes of the execution, in a step called `name`. Null clears one, and undefined leaves it. */
+  setAttributes(
+    name: string,
+    values: Readonly<Record<string, string | number | bigint | boolean | Date | null | undefined>>,
+    options?: IdentityOptions,
+  ): StepPromise<null>;
   /** Records the node's time, as a step named `now`. */
   now<L extends Late = never>(options?: IdentityOptions<L>): Result<Date, L>;
   /** A number from 0 to below 1 that is the same in every replay. It is not a secret. */

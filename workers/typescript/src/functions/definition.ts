@@ -10,6 +10,15 @@ export interface Contract<I, O> {
   readonly output?: Schema<O>;
 }
 
+/** The declaration of a searchable attribute, as in a document. */
+export interface Attribute {
+  readonly type: "string" | "integer" | "number" | "boolean" | "time";
+  /** An expression such as `input.customer`, evaluated at the start. A mutable attribute needs none. */
+  readonly value?: string;
+  /** Lets `ctx.setAttributes` change it. */
+  readonly mutable?: boolean;
+}
+
 export interface FunctionOptions<I, O> extends Contract<I, O> {
   /** Every task, child and signal that the code reaches, including compensations. */
   readonly uses?: readonly Dependency[];
@@ -21,6 +30,10 @@ export interface FunctionOptions<I, O> extends Contract<I, O> {
   readonly stableKeys?: boolean;
   /** A finished run is kept past its retention until its open items are closed. */
   readonly retainOpenItems?: boolean;
+  /** Searchable attributes, by name. */
+  readonly attributes?: Readonly<Record<string, Attribute>>;
+  /** Error codes that are business outcomes. They fail the execution, but are counted apart. */
+  readonly expectedFailures?: readonly string[];
 }
 
 export interface FunctionDefinition<I = unknown, O = unknown> extends FunctionOptions<I, O> {

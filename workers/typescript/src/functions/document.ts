@@ -27,7 +27,7 @@ export function sourceOf(definitions: Iterable<FunctionDefinition>): string {
 }
 
 function documentOf(definition: FunctionDefinition): Section {
-  const { name, version } = definition;
+  const { name, version, attributes, expectedFailures } = definition;
   const [input, output] = [jsonSchema(definition.input), jsonSchema(definition.output, "output")];
   const lists = dependenciesOf(definition);
   // Sorting keeps the order of `uses` out of the definition's hash.
@@ -38,6 +38,8 @@ function documentOf(definition: FunctionDefinition): Section {
     // Older nodes refuse these fields.
     ...(definition.stableKeys && { stable_keys: true }),
     ...(definition.retainOpenItems && { retain_open_items: true }),
+    ...(expectedFailures?.length && { expected_failures: [...new Set(expectedFailures)].sort() }),
+    attributes,
     // Without a schema, a workflow accepts only objects.
     input: input ?? true,
     output,

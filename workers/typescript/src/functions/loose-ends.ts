@@ -14,7 +14,7 @@ import { hash } from "./spec.js";
 import type { Step, WaitChain } from "./step.js";
 
 /** A wait has no effect, and the other two have had theirs when they are added. */
-const NEED_NO_RESULT = ["await", "publish", "reply"];
+const NEED_NO_RESULT = ["await", "publish", "attributes", "reply"];
 const WAITS = ["await", "sleep", "sleep_until"];
 /** The name of the step that shows an unhandled failure as a problem. */
 const MARKER = "unhandled_failure";

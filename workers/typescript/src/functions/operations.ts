@@ -1,4 +1,5 @@
 // Turns the calls of a function's code into steps. Callers see the types of `FunctionContext`.
+import { types } from "node:util";
 import { attempt, messageOf } from "../errors.js";
 import { parse, stringify } from "../json.js";
 import type { Logger } from "../options.js";
@@ -180,6 +181,13 @@ export class Operations implements FunctionContext {
     return this.#add(name, options, () => ({ ...this.#withInput({ kind: "publish" }, value), convert: () => null }));
   }
 
+  setAttributes(name: string, values: object, options?: IdentityOptions): Handle {
+    return this.#add(name, options, () => ({
+      ...this.#withInput({ kind: "attributes" }, attributeValues(values)),
+      convert: () => null,
+    }));
+  }
+
   now(options?: IdentityOptions): Handle {
     const convert: Convert = (_, { finishedAtMs = 0 }) => new Date(finishedAtMs);
     return this.#add("now", options, () => ({ spec: { kind: "value" }, convert }));
@@ -320,6 +328,14 @@ export class Operations implements FunctionContext {
 
 function checkBody(body: unknown): void {
   if (typeof body !== "function") throw new TypeError("the body must be a function, not the result of calling one");
+}
+
+/** A time is in milliseconds since 1970. */
+function attributeValues(values: object): object {
+  if (typeof values !== "object" || !values || Symbol.iterator in values) {
+    throw new TypeError('the attributes must be an object, such as { stage: "paid" }');
+  }
+  return Object.fromEntries(Object.entries(values).map(([name, it]) => [name, types.isDate(it) ? it.getTime() : it]));
 }
 
 function waitSpec(signal: SignalRef, options?: WaitOptions): Spec {

@@ -488,7 +488,8 @@ function mayHideOuterWrites(records: readonly StepRecord[]): boolean {
   return hasBlock && records.some((record) => !specOf(record).build_id);
 }
 
-/** A published value has no effect, and a property that is null says no more than an absent one. */
+/** Published values and attributes have no effect, and a property that is null says no more than an absent one. */
 function isHarmlessChange({ kind }: Spec, input: string | undefined, recorded: Spec): boolean {
-  return kind === "publish" || (!!input?.includes("null") && matchesWithoutNulls(input, recorded.digest));
+  if (kind === "publish" || kind === "attributes") return true;
+  return !!input?.includes("null") && matchesWithoutNulls(input, recorded.digest);
 }
