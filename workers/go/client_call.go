@@ -121,7 +121,7 @@ func (c *Client) PayloadStub() apipb.PayloadServiceClient {
 	return apipb.NewPayloadServiceClient(stubConn{c})
 }
 
-var readMethod = regexp.MustCompile(`^(Get|List|Count|Wait|Query|Check|Preview)[A-Z]`)
+var readMethod = regexp.MustCompile(`^(Get|List|Count|Read|Wait|Query|Check|Preview)[A-Z]`)
 
 type stubConn struct{ client *Client }
 

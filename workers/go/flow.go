@@ -63,6 +63,23 @@ func (f *Flow) Publish(name string, value any, options ...Option) {
 	newFuture[struct{}](f, name, replay.Publish, options, describe).inner.Get()
 }
 
+// SetAttributes sets values of [MutableAttribute] declarations in a step of this name, and waits until that is
+// recorded. Nil clears an attribute. One of the kind time takes a [time.Time].
+func (f *Flow) SetAttributes(name string, values map[string]any, options ...Option) {
+	input := make(map[string]any, len(values))
+	for attribute, value := range values {
+		if at, ok := value.(*time.Time); ok && at != nil {
+			value = *at
+		}
+		if at, ok := value.(time.Time); ok {
+			value = at.UnixMilli()
+		}
+		input[attribute] = value
+	}
+	describe := func(s *settings) error { return s.setInput(input) }
+	newFuture[struct{}](f, name, replay.Attributes, options, describe).inner.Get()
+}
+
 // Random returns a generator that yields the same values in every replay. It adds no step, and is not for secrets.
 func (f *Flow) Random(name string) *rand.Rand {
 	return rand.New(rand.NewChaCha8([32]byte([]byte(f.replay.Derive("random:" + name)))))

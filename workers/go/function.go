@@ -15,13 +15,14 @@ const activationSuffix = "()"
 // function is a registered durable function.
 type function struct {
 	declaration
-	code            replay.Definition
-	uses            []*declaration
-	alsoServes      []string
-	attributes      map[string]any
-	stableKeys      bool
-	retainOpenItems bool
-	isolatedBlocks  bool
+	code             replay.Definition
+	uses             []*declaration
+	alsoServes       []string
+	attributes       map[string]any
+	expectedFailures []string
+	stableKeys       bool
+	retainOpenItems  bool
+	isolatedBlocks   bool
 }
 
 // Function registers a durable function: a workflow that is written as code, and survives the end of its process.
@@ -101,12 +102,31 @@ func AlsoServes(versions ...string) FunctionOption {
 // Attribute declares a searchable attribute. Its kind is string, integer, number, boolean or time. The expression,
 // such as input.customer, is evaluated once at the start.
 func Attribute(name, kind, expression string) FunctionOption {
+	return declareAttribute(name, section{"type": kind, "value": expression})
+}
+
+// MutableAttribute is like [Attribute], for one that [Flow.SetAttributes] can change. With an empty expression, it has
+// no value at the start.
+func MutableAttribute(name, kind, expression string) FunctionOption {
+	fields := section{"type": kind, "mutable": true}
+	if expression != "" {
+		fields["value"] = expression
+	}
+	return declareAttribute(name, fields)
+}
+
+func declareAttribute(name string, fields section) FunctionOption {
 	return func(fn *function) {
 		if fn.attributes == nil {
 			fn.attributes = map[string]any{}
 		}
-		fn.attributes[name] = map[string]string{"type": kind, "value": expression}
+		fn.attributes[name] = fields
 	}
+}
+
+// ExpectedFailures names the error codes that are business outcomes. They fail the execution, but are counted apart.
+func ExpectedFailures(codes ...string) FunctionOption {
+	return func(fn *function) { fn.expectedFailures = append(fn.expectedFailures, codes...) }
 }
 
 // StableKeys gives a start that is repeated with the same id and input the same idempotency keys.

@@ -147,6 +147,9 @@ func (fn *function) document() string {
 			document[name] = true
 		}
 	}
+	if len(fn.expectedFailures) > 0 {
+		document["expected_failures"] = slices.Compact(slices.Sorted(slices.Values(fn.expectedFailures)))
+	}
 	data, err := json.MarshalIndent(document, "", "  ")
 	if err != nil {
 		panic(fmt.Sprintf("orbit: the document of %s: %v", fn.name, err)) // It has only maps, slices and strings.

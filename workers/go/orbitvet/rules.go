@@ -140,7 +140,7 @@ func (c *checker) checkDefer(statement *ast.DeferStmt) {
 }
 
 var stepMethods = regexp.MustCompile(
-	`^` + sdk + `\.(Flow\.(Sleep|SleepUntil|Now|Publish|WaitUntil)|Future\.(Get|Start)|Message\.Reply)$`)
+	`^` + sdk + `\.(Flow\.(Sleep|SleepUntil|Now|Publish|SetAttributes|WaitUntil)|Future\.(Get|Start)|Message\.Reply)$`)
 
 func (c *checker) checkDiscarded(statement *ast.ExprStmt) {
 	switch name := c.callee(statement.X); {

@@ -21,6 +21,7 @@ const (
 	SleepUntil    Kind = "sleep_until"
 	Value         Kind = "value"
 	Publish       Kind = "publish"
+	Attributes    Kind = "attributes"
 	Reply         Kind = "reply"
 	ContinueAsNew Kind = "continue_as_new"
 	Scope         Kind = "scope"
@@ -32,8 +33,11 @@ func (k Kind) isEffect() bool { return k == Inline || k == Task || k == Workflow
 func (k Kind) isBlock() bool  { return k == Scope || k == Race || k == Repeat }
 func (k Kind) isSleep() bool  { return k == Sleep || k == SleepUntil }
 
+// isReport reports whether a step of this kind only shows state, so that its input may change in a replay.
+func (k Kind) isReport() bool { return k == Publish || k == Attributes }
+
 // isAction reports whether a step of this kind uses the signal before it, as the engine judges that.
-func (k Kind) isAction() bool { return k.isEffect() || k == Publish || k == Reply }
+func (k Kind) isAction() bool { return k.isEffect() || k.isReport() || k == Reply }
 
 const (
 	// Cancelled is the error code of a step that the code has cancelled.

@@ -130,7 +130,7 @@ func (r *Replay) identify(parent *Step, op *Operation) (key string, isFormer boo
 
 func (r *Replay) compare(step *Step, recorded *Spec, isFormer bool) {
 	spec := &step.spec
-	if spec.Kind == Publish {
+	if spec.Kind.isReport() {
 		spec.Digest = recorded.Digest
 	}
 	isChanged := spec.Digest != recorded.Digest
