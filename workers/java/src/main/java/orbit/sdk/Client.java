@@ -26,6 +26,8 @@ public final class Client implements AutoCloseable {
     /** The start is unconfirmed while it waits, so a longer wait is a request of its own. */
     private static final long FIRST_WAIT_MS = 2_000;
 
+    private static final Duration FOLLOW_WAIT = Duration.ofSeconds(10);
+
     private final Failover nodes;
     private final List<Interceptor> interceptors = new CopyOnWriteArrayList<>();
     private volatile Codec codec = JacksonCodec.DEFAULT;
@@ -239,6 +241,25 @@ public final class Client implements AutoCloseable {
         var response = call(OrbitServiceGrpc.getCountExecutionsMethod(), filter.countRequest(), 0);
         response.getWarningsList().forEach(warning -> Log.warn("filter: " + warning));
         return new ExecutionCount(response.getCount(), response.getAtLeast());
+    }
+
+    /**
+     * One page of the change feed. With a cursor, it waits for a match, for up to a minute. Throws
+     * {@link OrbitException} with the code CURSOR_EXPIRED if changes after the cursor are no longer kept.
+     */
+    public ChangePage readChanges(ChangeOptions options, Duration wait) throws InterruptedException {
+        var request = options.newRequest(wait);
+        return new ChangePage(call(OrbitServiceGrpc.getReadChangesMethod(), request, request.getWaitMs()));
+    }
+
+    /**
+     * The pages of {@link #readChanges} without end, including empty ones, whose cursor has advanced too. The stream
+     * fetches them like that of {@link #list}. Do not make it parallel.
+     */
+    public Stream<ChangePage> followChanges(ChangeOptions options) throws InterruptedException {
+        ChangeOptions own = options.copy();
+        return Paging.pages(
+                readChanges(own, Duration.ZERO), page -> readChanges(own.cursor(page.cursor()), FOLLOW_WAIT));
     }
 
     /**

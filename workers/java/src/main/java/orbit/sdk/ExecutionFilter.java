@@ -46,6 +46,15 @@ public final class ExecutionFilter {
         return this;
     }
 
+    /** Matches any of the workflows. Throws IllegalArgumentException if there is none. */
+    public ExecutionFilter workflows(Collection<String> names) {
+        if (atLeastOne("workflow", names).stream().anyMatch(name -> name.isEmpty() || name.contains(","))) {
+            throw new IllegalArgumentException("a workflow name cannot be empty or have a comma: " + names);
+        }
+        // An older node refuses a key with a dollar sign, whereas it would ignore a new field.
+        return attribute("$workflows", String.join(",", names));
+    }
+
     /** Matches a workflow version. */
     public ExecutionFilter version(String value) {
         filter.setVersion(value);
@@ -76,17 +85,78 @@ public final class ExecutionFilter {
         return this;
     }
 
+    /** Matches a kind of problem, such as no_worker, or with stuck any that blocks an unfinished execution. */
+    public ExecutionFilter problem(String kind) {
+        filter.setProblem(kind);
+        return this;
+    }
+
+    /** Matches executions that failed with this code, or that have a suspended or retrying step with it. */
+    public ExecutionFilter errorCode(String code) {
+        filter.setErrorCode(code);
+        return this;
+    }
+
+    /** Matches the children of an execution. */
+    public ExecutionFilter parent(String id) {
+        filter.setParent(id);
+        return this;
+    }
+
+    /** Matches executions whose id starts with this text. */
+    public ExecutionFilter idPrefix(String value) {
+        filter.setIdPrefix(value);
+        return this;
+    }
+
+    /** Matches executions that are at this step, as {@code orbit steps} names it. */
+    public ExecutionFilter step(String name) {
+        return attribute("$step", name);
+    }
+
+    /** Matches executions that ended at or after this time. */
+    public ExecutionFilter finishedSince(Instant value) {
+        return attribute("$finished_since", Math.max(0, value.toEpochMilli()));
+    }
+
+    /** Matches executions that ended before this time. */
+    public ExecutionFilter finishedUntil(Instant value) {
+        return attribute("$finished_until", Math.max(0, value.toEpochMilli()));
+    }
+
     /**
      * Matches an attribute, whose value is a string, a number, a boolean or a time with a zone, such as an Instant.
+     * A name such as {@code amount.gt} compares, and {@code *} stands for any attribute.
      * Throws IllegalArgumentException for a value that is not a scalar, such as a list.
      */
     public ExecutionFilter attribute(String name, Object value) {
+        filter.putAttributes(name, scalarText(name, value));
+        return this;
+    }
+
+    /** Matches any of these values of an attribute. Throws IllegalArgumentException if there is none. */
+    public ExecutionFilter attributeIn(String name, Collection<?> values) {
+        List<String> texts = atLeastOne("value of " + name, values).stream()
+                .map(value -> scalarText(name, value))
+                .toList();
+        return attribute(
+                name + ".in", Payloads.encode(JacksonCodec.DEFAULT, texts).toStringUtf8());
+    }
+
+    /** Refuses an empty list, which a node would take for no filter. */
+    static <T> Collection<T> atLeastOne(String subject, Collection<T> values) {
+        if (values.isEmpty()) {
+            throw new IllegalArgumentException("give at least one " + subject);
+        }
+        return values;
+    }
+
+    private static String scalarText(String name, Object value) {
         if (!isScalar(value)) {
             throw new IllegalArgumentException(
                     "the attribute " + name + " takes one string, number, boolean or Instant, but is " + value);
         }
-        filter.putAttributes(name, text(value));
-        return this;
+        return text(value);
     }
 
     /** An object with a text of its own, such as a UUID or an enum, counts as a scalar. */

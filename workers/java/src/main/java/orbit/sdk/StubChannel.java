@@ -10,7 +10,7 @@ import java.util.regex.Pattern;
 
 /** Routes the calls of a blocking stub through a client. They run on the caller's thread and in its trace context. */
 final class StubChannel extends Channel {
-    private static final Pattern READ_ONLY = Pattern.compile("/(Get|List|Count|Query|Wait|Check|Preview)");
+    private static final Pattern READ_ONLY = Pattern.compile("/(Get|List|Count|Read|Query|Wait|Check|Preview)");
 
     private final Client client;
 
