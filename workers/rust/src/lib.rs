@@ -27,8 +27,9 @@ mod token;
 mod worker;
 
 pub use client::{
-    Client, Count, DeferredResult, Execution, Filter, KeyedSignal, Listing, Occurrence, Redrive, Schedule,
-    ScheduleEdit, ScheduleState, SignalAndWait, SignalByKey, Start, StreamOptions, Stub, Summary, Update,
+    Change, ChangeOptions, ChangePage, Client, Count, DeferredResult, Execution, Filter, KeyedSignal, Listing,
+    Occurrence, Redrive, Schedule, ScheduleEdit, ScheduleState, SignalAndWait, SignalByKey, Start, StreamOptions, Stub,
+    Summary, Update,
 };
 pub use connection::Connection;
 pub use context::{CancelReason, Context, Task};

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)]
 
+mod business_state;
 mod callbacks;
 mod client;
 mod connections;

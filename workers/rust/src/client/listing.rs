@@ -18,6 +18,8 @@ pub struct Filter {
     fields: ExecutionFilter,
     statuses: Vec<String>,
     page_size: Option<u32>,
+    /// An invalid condition, which fails the request.
+    mistake: Option<String>,
 }
 
 impl Filter {
@@ -33,6 +35,16 @@ impl Filter {
     pub fn workflow(mut self, workflow: impl Into<String>) -> Self {
         self.fields.workflow = Some(workflow.into());
         self
+    }
+
+    /// Matches any of the workflows. An empty list fails the request with [`Error::Setup`].
+    pub fn workflows(mut self, names: impl IntoIterator<Item = impl Into<String>>) -> Self {
+        let names = at_least_one("workflow", names, &mut self.mistake);
+        if let Some(name) = names.iter().find(|name| name.is_empty() || name.contains(',')) {
+            self.mistake = Some(format!("a workflow name cannot be empty or have a comma: {name:?}"));
+        }
+        // An older node refuses a key with `$`, whereas it would ignore a new field.
+        self.attribute("$workflows", names.join(","))
     }
 
     /// Matches a workflow version.
@@ -65,7 +77,53 @@ impl Filter {
         self
     }
 
-    /// Matches the value of a searchable attribute.
+    /// Matches a kind of problem, such as `no_worker`, or with `stuck` any that blocks an unfinished execution.
+    pub fn problem(mut self, kind: impl Into<String>) -> Self {
+        self.fields.problem = Some(kind.into());
+        self
+    }
+
+    /// Matches executions that failed with this code, or that have a suspended or retrying step with it.
+    pub fn error_code(mut self, code: impl Into<String>) -> Self {
+        self.fields.error_code = Some(code.into());
+        self
+    }
+
+    /// Matches the children of an execution.
+    pub fn parent(mut self, id: impl Into<String>) -> Self {
+        self.fields.parent = Some(id.into());
+        self
+    }
+
+    /// Matches executions whose id starts with this text.
+    pub fn id_prefix(mut self, prefix: impl Into<String>) -> Self {
+        self.fields.id_prefix = Some(prefix.into());
+        self
+    }
+
+    /// Matches executions that are at this step, as `orbit steps` names it.
+    pub fn step(self, name: impl Into<String>) -> Self {
+        self.attribute("$step", name.into())
+    }
+
+    /// Matches executions that ended at or after this Unix time.
+    pub fn finished_since_ms(self, time: u64) -> Self {
+        self.attribute("$finished_since", time)
+    }
+
+    /// Matches executions that ended before this Unix time.
+    pub fn finished_until_ms(self, time: u64) -> Self {
+        self.attribute("$finished_until", time)
+    }
+
+    /// Matches any of these values of an attribute. An empty list fails the request with [`Error::Setup`].
+    pub fn attribute_in(mut self, name: &str, values: impl IntoIterator<Item = impl fmt::Display>) -> Self {
+        let texts = values.into_iter().map(|value| value.to_string());
+        let texts = at_least_one(&format!("value of {name}"), texts, &mut self.mistake);
+        self.attribute(format!("{name}.in"), Value::from(texts))
+    }
+
+    /// Matches the value of a searchable attribute. A name such as `amount.gt` compares, and `*` stands for any.
     pub fn attribute(mut self, name: impl Into<String>, value: impl fmt::Display) -> Self {
         self.fields.attributes.insert(name.into(), value.to_string());
         self
@@ -76,10 +134,23 @@ impl Filter {
         Self { page_size: Some(size), ..self }
     }
 
-    fn into_parts(self) -> (ExecutionFilter, Vec<String>) {
+    fn into_parts(self) -> Result<(ExecutionFilter, Vec<String>), Error> {
         let statuses = if self.fields.status.is_some() { Vec::new() } else { self.statuses };
-        (self.fields, statuses)
+        self.mistake.map_or(Ok((self.fields, statuses)), |mistake| Err(Error::Setup(mistake)))
     }
+}
+
+/// Collects the values of a condition. An empty list is a mistake, because a node would take it for no filter.
+pub(super) fn at_least_one(
+    subject: &str,
+    values: impl IntoIterator<Item = impl Into<String>>,
+    mistake: &mut Option<String>,
+) -> Vec<String> {
+    let values: Vec<String> = values.into_iter().map(Into::into).collect();
+    if values.is_empty() {
+        *mistake = Some(format!("give at least one {subject}"));
+    }
+    values
 }
 
 /// An execution in a list.
@@ -186,7 +257,10 @@ impl Client {
     /// The matching executions, newest first.
     pub fn list(&self, filter: Filter) -> Listing<Summary> {
         let (client, limit) = (self.clone(), filter.page_size);
-        let (fields, statuses) = filter.into_parts();
+        let (fields, statuses) = match filter.into_parts() {
+            Ok(parts) => parts,
+            Err(error) => return Listing(stream::iter([Err(error)]).boxed()),
+        };
         let ExecutionFilter { status, workflow, version, since_ms, until_ms, attention, attributes, schedule, .. } =
             fields;
         let first = ListExecutionsRequest {
@@ -199,6 +273,10 @@ impl Client {
             attributes,
             statuses,
             schedule,
+            problem: fields.problem,
+            error_code: fields.error_code,
+            parent: fields.parent,
+            id_prefix: fields.id_prefix,
             limit,
             ..Default::default()
         };
@@ -215,7 +293,7 @@ impl Client {
 
     /// The number of matching executions.
     pub async fn count(&self, filter: Filter) -> Result<Count, Error> {
-        let (filter, statuses) = filter.into_parts();
+        let (filter, statuses) = filter.into_parts()?;
         let request = CountExecutionsRequest { filter: Some(filter), statuses, ..Default::default() };
         let reply = rpc!(self, count_executions, request)?;
         warn_about_filter(&reply.warnings);

@@ -11,6 +11,7 @@ macro_rules! rpc {
     }};
 }
 
+mod changes;
 mod deferred;
 mod execution;
 mod keyed_signal;
@@ -33,6 +34,7 @@ use orbit_wire::api::orbit_service_client::OrbitServiceClient;
 use serde::Serialize;
 use tonic::{Request, Response, Status};
 
+pub use self::changes::{Change, ChangeOptions, ChangePage};
 pub use self::deferred::DeferredResult;
 pub use self::execution::Execution;
 pub use self::keyed_signal::{KeyedSignal, SignalByKey};
@@ -118,7 +120,7 @@ impl Client {
         R: Send + Sync + 'static,
         F: Future<Output = Result<Response<R>, Status>> + Send,
     {
-        let reads = ["Get", "List", "Count", "Query", "Wait", "Check", "Preview"];
+        let reads = ["Get", "List", "Count", "Read", "Query", "Wait", "Check", "Preview"];
         let is_read = reads.iter().any(|verb| Q::NAME.starts_with(verb));
         let retry = if is_read { Retry::Idempotent } else { Retry::IfUnapplied };
         self.send(retry, Request::new(request), |channel, request| send(stub(channel), request)).await
