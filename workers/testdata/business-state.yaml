@@ -14,5 +14,4 @@ steps: [{id: decline, fail: {code: CARD_DECLINED}}]
 ---
 name: checkout
 version: 1.0.0
-workflows: {payment: {version: 1.0.0}}
-steps: [{id: pay, workflow: payment}]
+steps: [{id: pay, workflow: {name: payment, version: 1.0.0}}]

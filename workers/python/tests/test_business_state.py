@@ -7,6 +7,7 @@ import pytest
 from function_support import result
 from orbit_nodes.sandbox import until
 from orbit_sdk import ExecutionFailed, Failure, Interceptor, OrbitError, Signal, SyncClient
+from pydantic import create_model
 
 WORKFLOWS = (Path(__file__).parents[2] / "testdata/business-state.yaml").read_text()
 GO = Signal("go")
@@ -133,3 +134,16 @@ async def test_expected_failures_and_attributes_belong_to_the_version(app):
     ):
         with pytest.raises(OrbitError, match="DEFINITION_CONFLICT"):
             await app.client.deploy(app.worker().function(app.name, uses=app.uses(), **declared | changed)(code))
+
+
+async def test_new_descriptions_keep_a_document_with_attributes(app):
+    async def deploy(description):
+        note = Signal("note", create_model("Note", __doc__=description))
+        options = {"uses": [note], "attributes": ATTRIBUTES, "expected_failures": ["B", "A"]}
+        return await app.client.deploy(app.worker().function(app.name, **options)(code))
+
+    async def code(_, ctx):
+        pass
+
+    await deploy("old")
+    assert "keeps its registered document" in (await deploy("new"))[-1]

@@ -238,6 +238,20 @@ async def test_check_rebuilds_results_times_and_seeds(app, check):
     assert app.bank.calls == [1, 2, 3]
 
 
+async def test_check_accepts_other_values_of_attributes(app, check):
+    def release(stage):
+        async def code(_, ctx):
+            await ctx.scope("inner", lambda: ctx.set_attributes("mark", {"stage": stage}))
+            await ctx.set_attributes("mark", {"stage": stage})
+            await ctx.wait_for_signal("go", GO)
+
+        return code
+
+    async with app.serve(release("a"), GO, attributes={"stage": {"type": "string", "mutable": True}}):
+        await event(await app.start(), "StepAdded", "main.go@1")
+    assert await check(release("b")) == (0, "1 passed, 0 failed, 0 unchecked\n")
+
+
 async def test_rerun_repeats_no_earlier_step(app, check, function_node):
     async def code(_, ctx):
         [error] = await asyncio.gather(ctx.step("fail", lambda: 1 / 0, retry=ONCE), return_exceptions=True)
