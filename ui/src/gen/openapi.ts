@@ -11,8 +11,12 @@ export interface components {
             completed: number;
             duration_p50_ms?: number;
             duration_p95_ms?: number;
+            expected_failures?: number;
             failed: number;
             failed_attempts: number;
+            failures_by_code?: {
+                [key: string]: number;
+            };
             start_ms: number;
             started: number;
         };
@@ -149,6 +153,7 @@ export interface components {
             until?: string | number | null;
             version?: string | null;
             workflow?: string | null;
+            workflows?: string | null;
         } & {
             [key: string]: string | number | boolean;
         };
@@ -412,6 +417,23 @@ export interface components {
             type: string;
         } & {
             [key: string]: unknown;
+        };
+        ExecutionChange: {
+            attention: boolean;
+            created_at_ms: number;
+            error_code?: string;
+            execution_id: string;
+            expected_failure: boolean;
+            id: string;
+            item_kinds: string[];
+            kind: string;
+            open_items?: number;
+            run: number;
+            seq: number;
+            status?: string;
+            time_ms: number;
+            version: string;
+            workflow: string;
         };
         ExecutionCount: {
             count: components["schemas"]["Count"];
@@ -777,6 +799,7 @@ export interface components {
         };
         ListProblemsResponse: {
             as_of_ms: number;
+            expected_failures?: components["schemas"]["ProblemGroup"];
             groups: components["schemas"]["ProblemGroup"][];
             limit_backlogs?: components["schemas"]["LimitBacklog"][];
             other_stalls?: components["schemas"]["StalledWork"][];
@@ -986,6 +1009,23 @@ export interface components {
             from: number;
             raised: boolean;
             to: number;
+        };
+        ReadChangesRequest: {
+            attention?: boolean | null;
+            cursor?: string | null;
+            exclude_workflows?: string[] | null;
+            kinds?: string[] | null;
+            limit?: number | null;
+            start?: string | null;
+            statuses?: string[] | null;
+            wait_ms?: number | null;
+            workflows?: string[] | null;
+        };
+        ReadChangesResponse: {
+            changes: components["schemas"]["ExecutionChange"][];
+            cursor: string;
+            has_more: boolean;
+            unavailable_shards: number[];
         };
         RedriveBody: {
             action?: "retry" | "resolve" | "fail" | null;
@@ -1760,6 +1800,7 @@ export type ErrorSummary = components['schemas']['ErrorSummary'];
 export type EvaluateExpressionRequest = components['schemas']['EvaluateExpressionRequest'];
 export type EvaluateExpressionResponse = components['schemas']['EvaluateExpressionResponse'];
 export type Event = components['schemas']['Event'];
+export type ExecutionChange = components['schemas']['ExecutionChange'];
 export type ExecutionCount = components['schemas']['ExecutionCount'];
 export type ExecutionFilterInput = components['schemas']['ExecutionFilterInput'];
 export type ExecutionId = components['schemas']['ExecutionId'];
@@ -1840,6 +1881,8 @@ export type QueryAnswer = components['schemas']['QueryAnswer'];
 export type QueueSummary = components['schemas']['QueueSummary'];
 export type RaiseBody = components['schemas']['RaiseBody'];
 export type Raised = components['schemas']['Raised'];
+export type ReadChangesRequest = components['schemas']['ReadChangesRequest'];
+export type ReadChangesResponse = components['schemas']['ReadChangesResponse'];
 export type RedriveBody = components['schemas']['RedriveBody'];
 export type RegisterRequest = components['schemas']['RegisterRequest'];
 export type RegisterResponse = components['schemas']['RegisterResponse'];
