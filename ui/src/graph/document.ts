@@ -8,7 +8,8 @@ export interface WorkflowDocument {
   input?: Json;
   output?: Json;
   timeout?: number;
-  attributes?: Record<string, { type: string }>;
+  attributes?: Record<string, { type: string; mutable?: boolean }>;
+  expected_failures?: string[];
   tasks?: Record<string, { version: string; input?: Json; output?: Json }>;
   workflows?: Record<string, { version: string }>;
   functions?: Record<string, { version: string; uses?: Record<string, string[]> }>;
@@ -30,6 +31,7 @@ export type Step = {
   sleep?: number | string;
   sleep_until?: number | string;
   compute?: string;
+  set_attributes?: Record<string, Json>;
   signal?: { name: string };
   steps?: Step[];
   fail?: { code: string };

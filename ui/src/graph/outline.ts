@@ -63,6 +63,7 @@ function kind(step: Step): string {
   if (step.await) return `await ${[step.await.signal].flat().join(", ")}`;
   if (step.signal) return `send ${step.signal.name}`;
   if (step.fail) return `fail ${step.fail.code}`;
+  if (step.set_attributes) return `set ${Object.keys(step.set_attributes).join(", ")}`;
   if (step.steps) return "block";
   if (typeof step.sleep === "number") return `sleep ${formatDuration(step.sleep)}`;
   if ("sleep" in step || "sleep_until" in step) return "sleep";

@@ -44,6 +44,8 @@ export interface HistoryEvent extends Pick<api.Event, "seq" | "timestamp_ms" | "
   input?: Json;
   /** The new item of `ItemCorrected`. Without one, the list now ends before the element `step`. */
   item?: Json;
+  /** The attributes that a step has set. A null value clears one. */
+  attributes?: Json;
   reply_to?: string;
   delay_ms?: number;
   fire_at_ms?: number;

@@ -36,6 +36,7 @@ const STYLES: [Tone, IconName, string[]][] = [
   ["info", "external", ["deferred"]],
   ["info", "undo", ["compensating"]],
   ["neutral", "cancel", ["cancelled"]],
+  ["neutral", "error", ["expected_failure"]],
   ["neutral", "skip", ["skipped", "filtered", "duplicate", "not_sent"]],
   ["neutral", "undo", ["undone"]],
   ["neutral", "arrow-right", ["continued", "handed_over"]],

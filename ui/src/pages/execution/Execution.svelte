@@ -24,7 +24,10 @@
 <Page title={id} crumbs={can("list") ? [{ label: "Executions", href: href(["executions"]) }] : []}>
   {#snippet badge()}
     <CopyButton text={id} label="Copy execution id" />
-    {#if run.source.data}<Status status={run.missing ? "deleted" : run.summary.status} />{/if}
+    {#if run.source.data}
+      {const status = $derived(run.isExpectedFailure ? "expected_failure" : run.summary.status)}
+      <Status status={run.missing ? "deleted" : status} />
+    {/if}
     {#if run.live.connected}<small class="muted" title="Changes appear as they happen">Live</small>{/if}
   {/snippet}
   {#snippet actions()}

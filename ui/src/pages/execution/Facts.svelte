@@ -92,7 +92,7 @@
   {#if logsUrl}{@render external("Logs", logsUrl)}{/if}
   {#each Object.entries(summary.attributes ?? {}) as [name, value] (name)}
     <div>
-      <dt>{name}</dt>
+      <dt>{name}{run.document.data?.attributes?.[name]?.mutable ? " (mutable)" : ""}</dt>
       <dd>{typeof value === "string" ? value : formatJson(value)}</dd>
     </div>
   {/each}

@@ -38,7 +38,7 @@
   const addedStep = $derived(first?.status === "SUSPENDED" && isAddedStep(first.key) ? first : undefined);
   const limit = $derived(run.explanation.limit ?? first?.wait?.limit);
   const action = $derived(superseded_by ? undefined : suggestedAction(run.explanation));
-  const items = $derived(countOpenItems(run.id, run.effects.data?.ledgers ?? []));
+  const items = $derived(countOpenItems(run.id, run.effects.data?.ledgers ?? [], run.isExpectedFailure));
   const itemCount = $derived(items.own + items.children);
 
   // A parent that waits for a stuck child must not look healthy. Only the child's own explanation has its reason.
@@ -51,7 +51,8 @@
   const style = $derived.by(() => {
     const child = awaitedId && awaited.data && statusStyle(awaited.data);
     if (child && isAlarming(child)) return child;
-    const own = statusStyle(condition(run.explanation));
+    const state = condition(run.explanation);
+    const own = statusStyle(run.isExpectedFailure && state === run.summary.status ? "expected_failure" : state);
     return itemCount > 0 && !isAlarming(own) ? statusStyle("warning") : own;
   });
 
@@ -80,6 +81,9 @@
       {:else}{message}{/if}
     </p>
     {#if first && (activation || addedStep)}<FunctionError unit={first} />{/if}
+    {#if run.isExpectedFailure}<p class="muted">
+        The workflow lists this error code in <code>expected_failures</code>.
+      </p>{/if}
     {#if limit}<AwaitedLimit wait={limit} />{/if}
     {#if first?.wait?.key}<p>
         <span class="muted">Correlation key</span>
@@ -125,7 +129,7 @@
   {#if !run.missing}
     <div class="row">
       {#if first}<button class="button" onclick={() => selectUnit(first.key)}>Inspect unit</button>{/if}
-      {#if action}<ActionButton {action} primary={!root_cause} />{/if}
+      {#if action}<ActionButton {action} primary={!root_cause && !run.isExpectedFailure} />{/if}
       {#if first?.wait?.reason === "no_worker" && canCall("listQueues")}
         <a class="button primary" href={href(["queues"], { task: first.task_name })}>Check workers</a>
       {/if}

@@ -11,7 +11,7 @@ import { canCall } from "../../lib/session.svelte";
 import { isPossible, operationOf, type Action } from "./actions/rules";
 import { watchLedgers, type Ledgers } from "./effects/watch.svelte";
 import { LiveUpdates } from "./live.svelte";
-import { indexSteps } from "./steps";
+import { hasFailedWith, indexSteps } from "./steps";
 
 const POLL_MS = 2000;
 /** Shortest pause between reloads. All events within it share one. */
@@ -55,6 +55,7 @@ export class Run {
   readonly isLatest = $derived(this.number === this.explanation.latest_run);
   readonly missing = $derived.by(() => this.source.error?.code === "NOT_FOUND");
   readonly definitions = $derived.by(() => indexSteps(this.document.data));
+  readonly isExpectedFailure = $derived.by(() => hasFailedWith(this.summary, this.document.data?.expected_failures));
   readonly documentPath = $derived(
     this.summary && `workflows/${this.summary.workflow}/${encodeURIComponent(this.summary.version)}`,
   );

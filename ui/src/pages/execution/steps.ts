@@ -2,7 +2,7 @@
 
 import type { Step, WorkflowDocument } from "../../graph/document";
 import { formatCount } from "../../lib/format";
-import type { StepSummary, UnitSummary } from "../../lib/schemas";
+import type { ExecutionSummary, StepSummary, UnitSummary } from "../../lib/schemas";
 import { isActivation, parentOf } from "./keys";
 
 const BY_URGENCY =
@@ -94,4 +94,12 @@ export function functionOf(step: string, definitions: Map<string, Step>): string
   const parent = parentOf(step);
   if (!parent) return undefined;
   return definitions.get(parent)?.function ? parent : functionOf(parent, definitions);
+}
+
+/** True if the run has failed or timed out with one of these codes. */
+export function hasFailedWith(
+  { status, error }: Pick<ExecutionSummary, "status" | "error">,
+  codes: (string | undefined)[] = [],
+): boolean {
+  return status === "TIMED_OUT" ? codes.includes(status) : status === "FAILED" && codes.includes(error?.code);
 }

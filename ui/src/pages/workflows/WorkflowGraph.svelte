@@ -15,6 +15,7 @@
   import { href, route, setQuery } from "../../lib/router.svelte";
   import type { CountStepsResponse, StepCount } from "../../lib/schemas";
   import { canCall } from "../../lib/session.svelte";
+  import Declarations from "./Declarations.svelte";
   import FunctionFacts from "./FunctionFacts.svelte";
   import { workflowPath } from "./load";
 
@@ -128,6 +129,7 @@
         {/if}
       </div>
     </section>
+    <Declarations {document} />
   </div>
 </div>
 

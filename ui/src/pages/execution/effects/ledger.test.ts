@@ -36,3 +36,9 @@ test("a run is listed if it has rows, even omitted ones, and only an earlier run
 test("a hidden receiver is no execution id", () => {
   assert.deepEqual(receiverIds({ execution_ids: ["(hidden)"] } as LedgerEffect), []);
 });
+
+test("an expected failure needs no operator, unlike the other items that it leaves", () => {
+  const ledgers = [ledger("o", 1, "FAILED", [], { open_items: [{ kind: "failure" }, { kind: "doubt" }] })];
+  assert.deepEqual(countOpenItems("o", ledgers, true), { own: 1, children: 0 });
+  assert.deepEqual(countOpenItems("o", ledgers), { own: 2, children: 0 });
+});

@@ -53,11 +53,16 @@ export function runsWithRecords(ledgers: RunLedger[]): ShownRun[] {
   return byExecution(ledgers).flat().filter(hasRecords);
 }
 
-/** The numbers of open items of an execution, and of its descendants. */
-export function countOpenItems(id: string, ledgers: RunLedger[]): { own: number; children: number } {
-  const count = (runs: RunLedger[]) => runs.reduce((sum, run) => sum + run.open_items.length, 0);
-  const own = count(ledgers.filter(({ execution_id }) => execution_id === id));
-  return { own, children: count(ledgers) - own };
+/** The numbers of open items of an execution, and of its descendants. An expected failure needs no operator. */
+export function countOpenItems(
+  id: string,
+  ledgers: RunLedger[],
+  isExpectedFailure = false,
+): { own: number; children: number } {
+  const items = (runs: RunLedger[]) => runs.flatMap((run) => run.open_items);
+  const own = items(ledgers.filter(({ execution_id }) => execution_id === id));
+  const urgent = own.filter(({ kind }) => !isExpectedFailure || kind !== "failure");
+  return { own: urgent.length, children: items(ledgers).length - own.length };
 }
 
 /** The executions that an effect has started or signalled. A signal's target can be hidden. */

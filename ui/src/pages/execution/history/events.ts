@@ -1,6 +1,7 @@
 // Reading and summarising events.
 
 import { formatDuration } from "../../../lib/format";
+import { formatJson, type Json } from "../../../lib/json";
 import type { HistoryEvent, HistoryPage, StepSpec } from "../../../lib/schemas";
 import type { Run } from "../run.svelte";
 
@@ -13,12 +14,21 @@ export function describeSpec({ kind, target, label, source, excerpt }: StepSpec)
   return [target ? `${kind} ${target}` : kind, label && `key ${label}`, source, excerpt].filter(Boolean).join(" · ");
 }
 
+/** One phrase for each attribute that a step has set or cleared. */
+export function describeAttributes(changes: Json | undefined): string[] {
+  if (typeof changes !== "object" || !changes) return [];
+  return Object.entries(changes).map(([name, value]) =>
+    value === null ? `${name} cleared` : `${name} = ${formatJson(value)}`,
+  );
+}
+
 /** The main fields of an event, in one line. */
 export function describeEvent(event: HistoryEvent, maxLength = 200): string {
   const { attempt = 1, error, signal, fire_at_ms, compensation = "none" } = event;
   const parts = [
     attempt > 1 && `attempt ${attempt}`,
     event.spec && describeSpec(event.spec),
+    ...(event.type === "StepSucceeded" ? describeAttributes(event.attributes) : []),
     event.queue?.task,
     event.child && `child ${event.child.id}`,
     event.worker_id && `worker ${event.worker_id}`,

@@ -129,7 +129,7 @@
         </div>
       {/if}
       {@render payloads(data, isResult)}
-      <UnitFacts {unit} idempotencyKey={data.idempotency_key} />
+      <UnitFacts {unit} input={data.input} idempotencyKey={data.idempotency_key} />
       {@render children()}
       {#if unit.task_name || unit.child_execution_id || unit.attempt > 1}<Attempts {unit} />{/if}
       {@render payloads(data, (name) => !isResult(name))}

@@ -2,17 +2,21 @@
 <script lang="ts">
   import Time from "../../../components/Time.svelte";
   import { formatCount, formatDuration } from "../../../lib/format";
+  import type { Json } from "../../../lib/json";
   import { href } from "../../../lib/router.svelte";
   import type { UnitSummary } from "../../../lib/schemas";
+  import { describeAttributes } from "../history/events";
   import { COMPENSATE, compensatedKey } from "../keys";
   import { getRun } from "../run.svelte";
   import { loadSpec } from "./spec.svelte";
   import UnitLink from "./UnitLink.svelte";
 
-  let { unit, idempotencyKey }: { unit: UnitSummary; idempotencyKey?: string } = $props();
+  let { unit, input, idempotencyKey }: { unit: UnitSummary; input?: Json; idempotencyKey?: string } = $props();
   const run = getRun();
   const spec = loadSpec(run, () => unit);
   const replyTo = $derived(run.definitions.get(unit.step)?.reply_to);
+  const setsAttributes = $derived(spec.data?.kind === "attributes" || run.definitions.get(unit.step)?.set_attributes);
+  const attributes = $derived(setsAttributes && unit.status === "SUCCEEDED" ? describeAttributes(input) : []);
   const compensated = $derived(compensatedKey(unit.key));
   const hasCompensation = $derived(run.steps.some((step) => step.unit?.key === COMPENSATE + unit.key));
   const history = $derived(href(["executions", run.id], { run: run.pinned, tab: "history", from: unit.first_seq }));
@@ -27,6 +31,10 @@
         <dd class="mono">{text}</dd>{/if}
     {/each}
   {/if}
+  {#if attributes.length > 0}<dt>Attributes</dt>
+    <dd class="mono">
+      {#each attributes as text (text)}<div>{text}</div>{/each}
+    </dd>{/if}
   {#if unit.child_execution_id}<dt>Child</dt>
     <dd><a href={href(["executions", unit.child_execution_id])}>{unit.child_execution_id}</a></dd>{/if}
   {#if compensated}<dt>Compensates</dt>
