@@ -16,8 +16,9 @@
     oldestFirst?: boolean;
     /** The selected executions by id. Absent if the caller has no bulk action. */
     selection?: SvelteMap<string, Summary>;
+    isExpectedFailure?: (row: Summary) => boolean;
   }
-  let { rows, columns = [], oldestFirst, selection }: Props = $props();
+  let { rows, columns = [], oldestFirst, selection, isExpectedFailure }: Props = $props();
 
   const selectedHere = $derived(rows.filter((row) => selection?.has(row.execution_id)).length);
 
@@ -87,7 +88,7 @@
             {#if row.parent}· child of {row.parent.execution_id}{/if}
           </small>
         </td>
-        <td><Status status={row.status} /></td>
+        <td><Status status={isExpectedFailure?.(row) ? "expected_failure" : row.status} /></td>
         <td class="why">
           {#each row.problems ?? [] as problem (problem.kind)}
             <div class="clamp" title={problem.message}>

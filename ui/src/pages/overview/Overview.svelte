@@ -15,6 +15,7 @@
   import { can } from "../../lib/session.svelte";
   import type { Filter } from "../executions/filter";
   import { loadWorkflows } from "../workflows/load";
+  import ExpectedFailures from "./ExpectedFailures.svelte";
   import FirstSteps from "./FirstSteps.svelte";
   import Latest from "./Latest.svelte";
   import LimitBacklogs from "./LimitBacklogs.svelte";
@@ -85,7 +86,7 @@
     {/if}
   {/snippet}
   <Loaded resource={overview}>
-    {#snippet children({ scope, problems, stuck, unfinished, latest, isEmpty })}
+    {#snippet children({ scope, problems, stuck, unfinished, latest, isEmpty, failedSinceMs })}
       {const unreachable = $derived(problems.unreachable_nodes ?? [])}
       <PartialReport shards={problems.unavailable_shards}>
         Executions that are stored there are not counted, and may have problems.
@@ -156,9 +157,19 @@
             queues={queues.data?.queues ?? []}
             onaction={(next) => (request = next)}
           />
-        {:else}
-          {#if latest.length > 0}<Latest rows={latest} {scope} />{/if}
         {/each}
+        {#if problems.expected_failures}
+          <ExpectedFailures
+            group={problems.expected_failures}
+            sinceMs={failedSinceMs}
+            isPartial={problems.unavailable_shards.length > 0}
+          />
+        {/if}
+        {#if !affected.length && latest.length > 0}<Latest
+            rows={latest}
+            {scope}
+            expected={problems.expected_failures?.causes}
+          />{/if}
         {#if problems.limit_backlogs?.length}<LimitBacklogs backlogs={problems.limit_backlogs} />{/if}
       {/if}
     {/snippet}

@@ -1,4 +1,4 @@
-<!-- The count of each kind of problem, including the empty ones. -->
+<!-- The count of each kind of problem that exists, or that an incomplete count cannot rule out. -->
 <script lang="ts">
   import Icon from "../../components/Icon.svelte";
   import { formatCount } from "../../lib/format";
@@ -8,19 +8,20 @@
   import type { Filter } from "../executions/filter";
 
   let { groups, filterOf }: { groups: ProblemGroup[]; filterOf: (kind: string) => Filter } = $props();
+  const shown = $derived(groups.filter(({ count, at_least }) => count > 0 || at_least));
 </script>
 
-<div>
-  {#each groups as { kind, count, at_least } (kind)}
-    {const { label, icon, tone } = $derived(statusStyle(kind))}
-    <a class="card" href={href(["executions"], filterOf(kind))} data-tone={count > 0 ? tone : "neutral"}>
-      <span><Icon name={icon} size={14} />{label}</span>
-      <strong class={{ zero: !count }}>
-        {!count && at_least ? "Unknown" : formatCount(count, at_least)}
-      </strong>
-    </a>
-  {/each}
-</div>
+{#if shown.length > 0}<div>
+    {#each shown as { kind, count, at_least } (kind)}
+      {const { label, icon, tone } = $derived(statusStyle(kind))}
+      <a class="card" href={href(["executions"], filterOf(kind))} data-tone={count > 0 ? tone : "neutral"}>
+        <span><Icon name={icon} size={14} />{label}</span>
+        <strong class={{ zero: !count }}>
+          {!count && at_least ? "Unknown" : formatCount(count, at_least)}
+        </strong>
+      </a>
+    {/each}
+  </div>{/if}
 
 <style>
   div {

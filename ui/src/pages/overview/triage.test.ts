@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ListProblemsResponse } from "../../lib/schemas";
-import { byUrgency, describeConcerns, isComplete, isStuck, stoppedEarly } from "./triage";
+import type { ListProblemsResponse, ProblemCause } from "../../lib/schemas";
+import { byUrgency, describeConcerns, expectedFailureFilter, isComplete, isStuck, stoppedEarly } from "./triage";
 
 const group = { kind: "suspended", count: 0 };
 const report = (fields = {}) => ({ groups: [group], as_of_ms: 1, ...fields }) as ListProblemsResponse;
@@ -24,4 +24,15 @@ test("open items are not stuck", () => {
   const groups = ["late_success", "dropped_signal", "cancelled_rerun"].map((kind) => ({ kind, count: 1 }));
   assert.ok(!groups.some(isStuck));
   assert.equal(describeConcerns(groups), "open items");
+});
+
+test("the list of an expected failure has its status and period", () => {
+  const cause = (error_code: string) => ({ workflow: "pay", problem: { error_code } }) as ProblemCause;
+  assert.deepEqual(expectedFailureFilter(cause("DECLINED"), 5), {
+    status: "FAILED",
+    workflow: "pay",
+    error_code: "DECLINED",
+    since: "5",
+  });
+  assert.equal(expectedFailureFilter(cause("TIMED_OUT")).status, "TIMED_OUT");
 });

@@ -1,5 +1,5 @@
-import type { ListProblemsResponse, ProblemGroup } from "../../lib/schemas";
-import { FAILURE_KINDS, ITEM_KINDS, STUCK_KINDS } from "../executions/filter";
+import type { ListProblemsResponse, ProblemCause, ProblemGroup } from "../../lib/schemas";
+import { FAILURE_KINDS, ITEM_KINDS, STUCK_KINDS, type Filter } from "../executions/filter";
 
 const ORDER = [...STUCK_KINDS, "long_attempt", ...FAILURE_KINDS];
 
@@ -31,4 +31,10 @@ export function describeConcerns(groups: ProblemGroup[]): string {
 /** True if the group has stuck executions. A long attempt may be healthy. */
 export function isStuck({ kind, count }: ProblemGroup): boolean {
   return count > 0 && kind !== "long_attempt" && !FAILURE_KINDS.includes(kind);
+}
+
+/** The list filter for one cause of expected failures. No `problem` matches them. */
+export function expectedFailureFilter({ workflow, problem: { error_code } }: ProblemCause, sinceMs?: number): Filter {
+  const status = error_code === "TIMED_OUT" ? "TIMED_OUT" : "FAILED";
+  return { status, workflow, ...(error_code && { error_code }), ...(sinceMs && { since: String(sinceMs) }) };
 }
