@@ -4,7 +4,7 @@
   import { enableShortcuts, shortcuts } from "./keyboard.svelte";
 
   const KEYS = {
-    "/": "Find an execution by its id",
+    "/": "Find an execution by its id or an attribute's value",
     j: "Go to the next row",
     k: "Go to the previous row",
     Enter: "Open the row",

@@ -1,10 +1,11 @@
-<!-- @component Opens the execution with the entered id, or else lists those whose id starts with it. -->
+<!-- @component Opens the execution with the entered id, or else lists those with that id prefix or attribute value. -->
 <script lang="ts">
   import Icon from "../components/Icon.svelte";
   import { get } from "../lib/api";
   import { toApiError } from "../lib/errors";
   import { href, navigate } from "../lib/router.svelte";
   import { can } from "../lib/session.svelte";
+  import { searchFilter } from "../pages/executions/load";
 
   let input: HTMLInputElement;
   let text = $state("");
@@ -30,13 +31,13 @@
     if (!id || id === pending) return;
     const from = location.hash;
     pending = id;
-    const found = await isExecution(id);
+    const target = (await isExecution(id)) ? href(["executions", id]) : href(["executions"], await searchFilter(id));
     if (pending !== id) return;
     pending = undefined;
     if (location.hash !== from || text.trim() !== id) return;
     text = "";
     input.blur();
-    navigate(found ? href(["executions", id]) : href(["executions"], { id_prefix: id }));
+    navigate(target);
   }
 
   function onsubmit(event: SubmitEvent) {
@@ -53,8 +54,8 @@
   <span><Icon name={pending ? "clock" : "search"} /></span>
   <input
     type="search"
-    aria-label="Find an execution by id"
-    placeholder="Find an execution by id"
+    aria-label="Find an execution by id or attribute"
+    placeholder="Find an execution by id or attribute"
     aria-keyshortcuts="/"
     autocomplete="off"
     autocapitalize="off"

@@ -8,15 +8,21 @@
   import { loadWorkflows } from "../workflows/load";
   import AddFilter from "./AddFilter.svelte";
   import { describeFilter } from "./describe";
-  import { FAILURE_KINDS, FILTER_LABELS, STATUSES, STUCK_KINDS, type Filter } from "./filter";
+  import { ANY_ATTRIBUTE, FAILURE_KINDS, FILTER_LABELS, STATUSES, STUCK_KINDS, type Filter } from "./filter";
+  import { hasMatch } from "./load";
 
   let { filter, attributes, columns }: { filter: Filter; attributes: string[]; columns: string[] } = $props();
 
   const workflows = resource(loadWorkflows);
+  const names = $derived([...(workflows.data?.keys() ?? [])]);
+  // The search box prefers ids, so this list must lead to the other matches of its text.
+  const searched = $derived(Object.keys(filter).length === 1 ? filter.id_prefix : undefined);
+  const isAttributeValue = resource(async (signal) => searched && hasMatch({ [ANY_ATTRIBUTE]: searched }, signal));
   let panel = $state<"filters" | "columns">();
 
   function change(changes: Partial<Filter>) {
-    setQuery({ ...changes, cursor: undefined });
+    const replaced = changes.workflow || changes.workflows ? { workflow: undefined, workflows: undefined } : {};
+    setQuery({ ...replaced, ...changes, cursor: undefined });
   }
 
   /** Opens the execution if the text is a whole id, and otherwise filters by it. */
@@ -62,7 +68,7 @@
   <div class="row controls">
     {@render choice("problem", ["stuck", ...STUCK_KINDS, "long_attempt", ...FAILURE_KINDS], "With or without")}
     {@render choice("status", STATUSES, "All statuses")}
-    {@render choice("workflow", [...(workflows.data?.keys() ?? [])], "All workflows")}
+    {@render choice("workflow", names, filter.workflows ? "Several workflows" : "All workflows")}
     <label class="field">
       Id prefix
       <input
@@ -77,7 +83,7 @@
     {@render disclosure("columns", "Columns")}
   </div>
   {#if panel === "filters"}
-    <div class="card card-body"><AddFilter {attributes} onadd={change} /></div>
+    <div class="card card-body"><AddFilter {attributes} workflows={names} onadd={change} /></div>
   {:else if panel === "columns"}
     <div class="card card-body row columns" role="group" aria-label="Attribute columns">
       <strong>Attribute columns</strong>
@@ -100,6 +106,11 @@
         </button>
       {/each}
       <a href={href(["executions"], { columns: columns.join(",") || undefined })}>Clear filters</a>
+      {#if isAttributeValue.data && !isAttributeValue.loading}
+        <button class="button small" onclick={() => change({ [ANY_ATTRIBUTE]: searched, id_prefix: undefined })}>
+          Show executions with this attribute value
+        </button>
+      {/if}
     </div>
   {/if}
 </section>

@@ -2,10 +2,14 @@
 
 export type Filter = Record<string, string>;
 
+/** Matches a value in any attribute. */
+export const ANY_ATTRIBUTE = "attr.*";
+
 export const FILTER_LABELS: Record<string, string> = {
   problem: "Problem",
   status: "Status",
   workflow: "Workflow",
+  workflows: "Workflows",
   id_prefix: "Id prefix",
   version: "Version",
   error_code: "Error code",
@@ -17,12 +21,14 @@ export const FILTER_LABELS: Record<string, string> = {
   finished_until: "Ended before",
   step: "At step",
   attention: "Needs attention",
+  [ANY_ATTRIBUTE]: "Any attribute",
 };
 
 export const TIME_FILTERS = ["since", "until", "finished_since", "finished_until"];
 
 /** The endings of `attr.NAME.…`. */
 export const COMPARISONS = new Map([
+  ["in", "one of"],
   ["gt", "over"],
   ["gte", "at least"],
   ["lt", "under"],
@@ -68,4 +74,14 @@ export function possibleStatuses({ status, problem, step }: Filter): string[] {
   if (problem === "long_pause") return ["PAUSED"];
   if (problem === "no_worker" || problem === "retrying") return ["RUNNING"];
   return problem === "failed" ? ["FAILED", "TIMED_OUT"] : ["RUNNING", "PAUSED"];
+}
+
+/** The operand of `attr.NAME.in` for one value per line. Commas and spaces belong to the values. */
+export function valueList(lines: string): string {
+  return JSON.stringify([...new Set(lines.split("\n").filter(Boolean))]);
+}
+
+/** Narrows a filter to one of the workflows that it matches. */
+export function withWorkflow(filter: Filter | undefined, workflow: string | undefined): Partial<Filter> {
+  return { ...filter, workflows: undefined, workflow };
 }

@@ -1,6 +1,7 @@
 import { get } from "../../lib/api";
 import { unavailableShards } from "../../lib/partial";
 import type { Executions, Summary } from "../../lib/schemas";
+import { ANY_ATTRIBUTE, type Filter } from "./filter";
 
 const PAGE_SIZE = 50;
 const MAX_REQUESTS = 5;
@@ -22,4 +23,18 @@ export async function loadPage(
     if (!cursor) break;
   }
   return { executions, next_cursor: cursor, unavailable_shards: unavailableShards(...pages) };
+}
+
+/** False also if the request fails. An older node refuses a filter that it does not know. */
+export async function hasMatch(filter: Filter, signal?: AbortSignal): Promise<boolean> {
+  const page = await get<Executions>("executions", { ...filter, partial: true, limit: 1 }, signal).catch(
+    () => undefined,
+  );
+  return Boolean(page?.executions?.length);
+}
+
+/** The filter for a search text: a prefix of ids, unless only an attribute matches. */
+export async function searchFilter(text: string): Promise<Filter> {
+  const [byId, byAttribute] = [{ id_prefix: text }, { [ANY_ATTRIBUTE]: text }];
+  return (await hasMatch(byAttribute)) && !(await hasMatch(byId)) ? byAttribute : byId;
 }
