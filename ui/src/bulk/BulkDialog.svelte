@@ -151,7 +151,10 @@
   {onclose}
 >
   <p>{force ? "The executions end immediately, and nothing is compensated. This cannot be undone." : effect}</p>
-  {#if isMigration && !knownWorkflow}<WorkflowField onchange={chooseWorkflow} />{/if}
+  {#if isMigration && !knownWorkflow}<WorkflowField
+      names={filter?.workflows?.split(",")}
+      onchange={chooseWorkflow}
+    />{/if}
   {#if preview}
     <PreviewSummary {preview} {target} />
   {:else if previewError}

@@ -1,5 +1,6 @@
 <script lang="ts">
   import Banner from "../components/Banner.svelte";
+  import Message from "../components/Message.svelte";
   import { download } from "../lib/download";
   import { formatCount } from "../lib/format";
   import { describeFilter } from "../pages/executions/describe";
@@ -40,6 +41,9 @@
     <div>No execution matches any more, so there is nothing to do.</div>
   {/if}
 </div>
+{#each preview.warnings ?? [] as text, index (index)}<Banner tone="warning">
+    <p class="sentence"><Message {text} /></p>
+  </Banner>{/each}
 {#if preview.total > ids.length && ids.length === MAX_IDS}
   <Banner tone="warning">
     {executionCount(preview.total, preview.at_least)} match, but one bulk action covers only the first {formatCount(

@@ -4,7 +4,7 @@
   import { resource } from "../lib/resource.svelte";
   import { loadWorkflows } from "../pages/workflows/load";
 
-  let { onchange }: { onchange: (name: string) => void } = $props();
+  let { names, onchange }: { names?: string[]; onchange: (name: string) => void } = $props();
   const workflows = resource(loadWorkflows);
 </script>
 
@@ -13,7 +13,7 @@
     Workflow
     <select required onchange={(event) => onchange(event.currentTarget.value)}>
       <option value="" disabled selected>Choose a workflow</option>
-      {#each workflows.data?.keys() ?? [] as name (name)}<option>{name}</option>{/each}
+      {#each new Set(names ?? workflows.data?.keys()) as name (name)}<option>{name}</option>{/each}
     </select>
     <small>Executions of other workflows stay as they are.</small>
   </label>

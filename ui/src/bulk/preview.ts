@@ -2,7 +2,7 @@
 import { ApiError, get, send } from "../lib/api";
 import type { BatchPrediction, BatchStarted, Executions } from "../lib/schemas";
 import { session } from "../lib/session.svelte";
-import type { Filter } from "../pages/executions/filter";
+import { withWorkflow, type Filter } from "../pages/executions/filter";
 import type { BulkAction } from "./actions";
 import { sampleReruns, type RerunSample } from "./rerunSample";
 
@@ -25,6 +25,7 @@ export interface Preview {
   execution_ids?: string[];
   total: number;
   at_least?: boolean;
+  warnings?: string[];
 }
 
 export type Prediction = BatchPrediction & { reruns?: RerunSample };
@@ -37,12 +38,18 @@ export function commonWorkflow(rows: { workflow: string }[]): string | undefined
   return rows.every(({ workflow }) => workflow === rows[0].workflow) ? rows.at(0)?.workflow : undefined;
 }
 
-export function dryRun({ action, target, workflow }: BulkRequest): Promise<Preview> {
+export async function dryRun({ action, target, workflow }: BulkRequest): Promise<Preview> {
   const { filter } = target;
   if (!("ids" in target) && action !== "migrate") {
     // A batch filter cannot express a task, nor the set of workflows that a scoped caller sees. A list can.
     const needsScope = !target.filter.workflow && !session.caller?.workflows?.includes("*");
-    if (target.task || needsScope) return listMatches(target.filter, target.task);
+    if (target.task || needsScope) {
+      const listed = await listMatches(target.filter, target.task);
+      if (action !== "delete" || !listed.execution_ids?.length) return listed;
+      // A list lacks the warnings about a deletion.
+      const { warnings } = await dryRun({ action, target: { ids: listed.execution_ids.slice(0, 1), filter } });
+      return { ...listed, warnings };
+    }
   }
   return send<Preview>("POST", "executions:batch", {
     ...("ids" in target && { execution_ids: target.ids }),
@@ -51,7 +58,7 @@ export function dryRun({ action, target, workflow }: BulkRequest): Promise<Previ
     ...(action === "signal" && { signal: "preview" }),
     ...(action === "retain" && { for_ms: 1 }),
     ...(action === "rerun" && { from_step: "preview" }),
-    ...(action === "migrate" && { version: "latest", filter: { ...filter, workflow } }),
+    ...(action === "migrate" && { version: "latest", filter: withWorkflow(filter, workflow) }),
     action,
     dry_run: true,
     list_ids: true,
