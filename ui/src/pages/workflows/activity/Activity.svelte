@@ -6,38 +6,22 @@
   import { resource } from "../../../lib/resource.svelte";
   import { route, setQuery } from "../../../lib/router.svelte";
   import type { GetActivityResponse } from "../../../lib/schemas";
-  import Chart, { type Series } from "./Chart.svelte";
+  import Chart from "./Chart.svelte";
+  import { errorCodeSeries, failureSeries, type Series } from "./series";
 
   let { name }: { name: string } = $props();
 
   const PERIODS = { hour: "Last hour", day: "Last 24 hours", week: "Last 7 days", month: "Last 30 days" };
-  const CHARTS: { title: string; series: Series[]; format: (value: number) => string }[] = [
-    {
-      title: "Executions",
-      format: formatCount,
-      series: [
-        { field: "started", label: "Started", tone: "info" },
-        { field: "completed", label: "Completed", tone: "ok" },
-        { field: "cancelled", label: "Cancelled", tone: "neutral" },
-      ],
-    },
-    {
-      title: "Failures",
-      format: formatCount,
-      series: [
-        { field: "failed_attempts", label: "Attempts", tone: "warning" },
-        { field: "failed", label: "Executions", tone: "danger" },
-      ],
-    },
-    {
-      title: "Duration of completed runs",
-      format: formatDuration,
-      series: [
-        { field: "duration_p95_ms", label: "95th percentile", tone: "neutral" },
-        { field: "duration_p50_ms", label: "Median", tone: "info" },
-      ],
-    },
+  const EXECUTIONS: Series[] = [
+    { label: "Started", tone: "info", value: (it) => it.started, behind: true },
+    { label: "Completed", tone: "ok", value: (it) => it.completed },
+    { label: "Cancelled", tone: "neutral", value: (it) => it.cancelled },
   ];
+  const DURATIONS: Series[] = [
+    { label: "95th percentile", tone: "neutral", value: (it) => it.duration_p95_ms, behind: true },
+    { label: "Median", tone: "info", value: (it) => it.duration_p50_ms },
+  ];
+  const byCode = $derived(route.query.get("split") === "error_code");
   const period = $derived(route.query.get("period") ?? "day");
   const activity = resource(
     (signal) => get<GetActivityResponse>(`workflows/${encodeURIComponent(name)}/activity`, { period }, signal),
@@ -62,6 +46,18 @@
 </div>
 <Loaded resource={activity}>
   {#snippet children(activity)}
-    {#each CHARTS as chart (chart.title)}<Chart {...chart} {activity} bind:chosenMs />{/each}
+    {const failures = $derived((byCode ? errorCodeSeries : failureSeries)(activity.intervals))}
+    <Chart title="Executions" series={EXECUTIONS} format={formatCount} {activity} bind:chosenMs />
+    <Chart title="Failures" series={failures} format={formatCount} {activity} bind:chosenMs>
+      <label class="row muted">
+        <input
+          type="checkbox"
+          checked={byCode}
+          onchange={() => setQuery({ split: byCode ? undefined : "error_code" }, { replace: true })}
+        />
+        By error code
+      </label>
+    </Chart>
+    <Chart title="Duration of completed runs" series={DURATIONS} format={formatDuration} {activity} bind:chosenMs />
   {/snippet}
 </Loaded>

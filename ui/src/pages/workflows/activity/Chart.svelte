@@ -1,16 +1,9 @@
-<!-- @component Two series as bars, the second in front. The pointer or the arrow keys choose the interval to read. -->
-<script lang="ts" module>
-  import type { ActivityInterval, GetActivityResponse } from "../../../lib/schemas";
-
-  export interface Series {
-    field: keyof ActivityInterval;
-    label: string;
-    tone: string;
-  }
-</script>
-
+<!-- @component Series as bars. The pointer or the arrow keys choose the interval to read. -->
 <script lang="ts">
+  import type { Snippet } from "svelte";
+  import type { ActivityInterval, GetActivityResponse } from "../../../lib/schemas";
   import { formatTime } from "../../../lib/time.svelte";
+  import { stack, type Series } from "./series";
 
   interface Props {
     title: string;
@@ -18,24 +11,34 @@
     format: (value: number) => string;
     activity: GetActivityResponse;
     chosenMs?: number;
+    /** Controls beside the title. */
+    children?: Snippet;
   }
-  let { title, series, format, activity, chosenMs = $bindable() }: Props = $props();
+  let { title, series, format, activity, chosenMs = $bindable(), children }: Props = $props();
 
   const LABEL_WIDTH = 70;
   const TICK_WIDTH = 230;
   let width = $state(0);
   const { intervals, interval_ms, deployments } = $derived(activity);
+  const front = $derived(series.filter(({ behind }) => !behind));
+  const valuesOf = (some: Series[], interval: ActivityInterval) => some.map(({ value }) => value(interval) ?? 0);
   const top = $derived(
-    Math.max(1, ...intervals.flatMap((interval) => series.map(({ field }) => interval[field] ?? 0))),
+    Math.max(
+      1,
+      ...intervals.flatMap((it) => [...valuesOf(series, it), valuesOf(front, it).reduce((a, b) => a + b, 0)]),
+    ),
   );
   const chosen = $derived(
     intervals.find(({ start_ms }) => start_ms === chosenMs) ??
-      intervals.findLast((interval) => series.some(({ field }) => interval[field])) ??
+      intervals.findLast((interval) => series.some(({ value }) => value(interval))) ??
       intervals[intervals.length - 1],
   );
   const index = $derived(intervals.indexOf(chosen));
   const readings = $derived(
-    series.map(({ field, label }) => `${label}: ${chosen[field] === undefined ? "–" : format(chosen[field])}`),
+    series.map(({ value, label }) => {
+      const reading = value(chosen);
+      return `${label}: ${reading === undefined ? "–" : format(reading)}`;
+    }),
   );
   const marks = $derived(
     deployments.map(({ version, deployed_at_ms }) => ({
@@ -52,11 +55,13 @@
     return [...intervals.keys()].filter((x) => !x || (x % step === 0 && x + room <= intervals.length));
   });
 
-  function bars({ field }: Series, thickness: number): string {
-    // The smallest value stays visible beside a large one.
-    const bar = (value: number, x: number) =>
-      `M${x + (1 - thickness) / 2} 1v${-Math.max(value / top, 0.02)}h${thickness}V1z`;
-    return intervals.map((interval, x) => (interval[field] ? bar(interval[field], x) : "")).join("");
+  function bars(one: Series): string {
+    const [layer, thickness] = one.behind ? [[one], 0.85] : [front, front.length < series.length ? 0.45 : 0.85];
+    const bar = (interval: ActivityInterval, x: number) => {
+      const [bottom, height] = stack(valuesOf(layer, interval), top)[layer.indexOf(one)];
+      return `M${x + (1 - thickness) / 2} ${1 - bottom}v${-height}h${thickness}v${height}z`;
+    };
+    return intervals.map((interval, x) => (one.value(interval) ? bar(interval, x) : "")).join("");
   }
 
   const choose = (at: number) => (chosenMs = intervals[at]?.start_ms ?? chosenMs);
@@ -73,11 +78,14 @@
 
 <section class="card card-body" aria-label={title}>
   <div class="row spread">
-    <h2>{title}</h2>
+    <div class="row">
+      <h2>{title}</h2>
+      {@render children?.()}
+    </div>
     <small class="row">
       <span class="muted">{caption}</span>
-      {#each series as { tone }, at (at)}<span>
-          <i data-tone={tone} class={{ behind: !at }}></i>{readings[at]}
+      {#each series as { tone, behind }, at (at)}<span>
+          <i data-tone={tone} class={{ behind }}></i>{readings[at]}
         </span>{/each}
     </small>
   </div>
@@ -97,11 +105,7 @@
   >
     <svg viewBox="0 0 {intervals.length} 1" preserveAspectRatio="none" aria-hidden="true">
       <rect x={index} width="1" height="1" />
-      {#each series as one, at (at)}<path
-          data-tone={one.tone}
-          class={{ behind: !at }}
-          d={bars(one, at ? 0.45 : 0.85)}
-        />{/each}
+      {#each series as one, at (at)}<path data-tone={one.tone} class={{ behind: one.behind }} d={bars(one)} />{/each}
     </svg>
     {#each marks as { version, x }, at (version)}
       <div class="mark" style:left="{Math.min(pixels(x), width)}px">
@@ -116,6 +120,9 @@
 </section>
 
 <style>
+  small {
+    overflow-wrap: anywhere;
+  }
   .plot {
     position: relative;
     height: 110px;
