@@ -57,7 +57,7 @@ export function openStream(path: string, query: Query, signal: AbortSignal) {
     const headers = { accept: `${EVENT_STREAM}, application/json`, ...(token && { authorization: `Bearer ${token}` }) };
     const response = await fetch(apiUrl(path, query), { headers, signal, cache: "no-store", redirect: "manual" });
     if (response.body && response.headers.get("content-type")?.startsWith(EVENT_STREAM)) return response.body;
-    throw responseError("GET", response, await response.text());
+    throw responseError(true, response, await response.text());
   });
 }
 
@@ -98,6 +98,7 @@ async function withCredential<T>(action: (token?: string) => Promise<T>): Promis
 async function request(method: string, url: string, options: Options): Promise<string> {
   const { signal, token, timeoutMs = READ_TIMEOUT_MS } = options;
   const body = options.body === undefined ? undefined : formatJson(options.body);
+  const isRead = method === "GET" || url.endsWith(":read");
   const headers = new Headers();
   if (token) headers.set("authorization", `Bearer ${token}`);
   if (body) headers.set("content-type", "application/json");
@@ -106,21 +107,21 @@ async function request(method: string, url: string, options: Options): Promise<s
     const either = signal ? AbortSignal.any([signal, timeout]) : timeout;
     const response = await fetch(url, { method, headers, body, signal: either, cache: "no-store", redirect: "manual" });
     const text = await response.text();
-    if (!response.ok && !options.isResult?.(text)) throw responseError(method, response, text);
+    if (!response.ok && !options.isResult?.(text)) throw responseError(isRead, response, text);
     return text;
   } catch (error) {
     if (error instanceof ApiError || signal?.aborted) throw error;
-    throw new ApiError(0, timeout.aborted ? "TIMEOUT" : "UNREACHABLE", noResponseAdvice(method));
+    throw new ApiError(0, timeout.aborted ? "TIMEOUT" : "UNREACHABLE", noResponseAdvice(isRead));
   }
 }
 
-function noResponseAdvice(method: string): string {
-  return method === "GET"
+function noResponseAdvice(isRead: boolean): string {
+  return isRead
     ? "Check your connection, or open the UI of another node."
     : "The request may have taken effect. Check that before you repeat it.";
 }
 
-function responseError(method: string, { status, type }: Response, text: string): ApiError {
+function responseError(isRead: boolean, { status, type }: Response, text: string): ApiError {
   try {
     const { error } = decode<{ error: ApiError }>(text);
     if (typeof error.code === "string") return new ApiError(status, error.code, error.message, error.details);
@@ -131,7 +132,7 @@ function responseError(method: string, { status, type }: Response, text: string)
     return new ApiError(0, "BAD_RESPONSE", "A proxy redirected the request. Reload the page to sign in to it again.");
   }
   const message = `A proxy responded with HTTP ${status}.`;
-  if (status >= 500) return new ApiError(status, "UNREACHABLE", `${message} ${noResponseAdvice(method)}`);
+  if (status >= 500) return new ApiError(status, "UNREACHABLE", `${message} ${noResponseAdvice(isRead)}`);
   return new ApiError(status, status === 401 ? "UNAUTHENTICATED" : "BAD_RESPONSE", message);
 }
 

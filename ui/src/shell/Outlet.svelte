@@ -6,7 +6,7 @@
   import { toApiError } from "../lib/errors";
   import { route } from "../lib/router.svelte";
   import { can } from "../lib/session.svelte";
-  import { findPage } from "./routes";
+  import { findPage, mayOpen } from "./routes";
 
   let { onshown }: { onshown: () => void } = $props();
   const id = route.segments[1];
@@ -30,6 +30,10 @@
         {#if can("read")}You can open an execution by entering its id above.{/if}
       </Empty>
     </div>
+  </Page>
+{:else if !mayOpen(page)}
+  <Page title="Page unavailable">
+    <div class="card"><Empty title="This node does not offer this page to you" /></div>
   </Page>
 {:else}
   <svelte:boundary onerror={(error) => console.error(error)}>

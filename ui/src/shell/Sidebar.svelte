@@ -3,14 +3,14 @@
   import Icon from "../components/Icon.svelte";
   import { formatOffset, localOffset } from "../lib/format";
   import { href, route } from "../lib/router.svelte";
-  import { can, session, signOut } from "../lib/session.svelte";
+  import { session, signOut } from "../lib/session.svelte";
   import { clock, setUtc } from "../lib/time.svelte";
   import Brand from "./Brand.svelte";
-  import { SECTIONS } from "./routes";
+  import { mayOpen, SECTIONS } from "./routes";
   import { applyTheme, storedTheme } from "./theme";
 
   let open = $state(false);
-  const sections = $derived(SECTIONS.filter((section) => section.index.actions.some(can)));
+  const sections = $derived(SECTIONS.filter((section) => mayOpen(section.index)));
   const current = $derived(route.segments[0] ?? "");
   const scope = $derived(session.caller?.workflows ?? []);
 </script>

@@ -2,8 +2,10 @@
 
 import type { Component } from "svelte";
 import type { IconName } from "../lib/icons";
+import { can, canCall } from "../lib/session.svelte";
 import Batch from "../pages/batches/Batch.svelte";
 import Batches from "../pages/batches/Batches.svelte";
+import Changes from "../pages/changes/Changes.svelte";
 import Cluster from "../pages/cluster/Cluster.svelte";
 import Execution from "../pages/execution/Execution.svelte";
 import Executions from "../pages/executions/Executions.svelte";
@@ -21,6 +23,8 @@ import Workflows from "../pages/workflows/Workflows.svelte";
 export interface PageRoute {
   /** The caller needs one of these actions. */
   actions: string[];
+  /** An operation that the caller needs too. An older node does not have it. */
+  operation?: string;
   Content: Component<{ id: string }> | Component<Record<string, never>>;
 }
 
@@ -45,6 +49,12 @@ export const SECTIONS: Section[] = [
     icon: "list",
     index: { actions: ["list"], Content: Executions },
     detail: { actions: ["read"], Content: Execution },
+  },
+  {
+    path: "changes",
+    label: "Changes",
+    icon: "clock",
+    index: { actions: ["list"], operation: "readChanges", Content: Changes },
   },
   {
     path: "workflows",
@@ -98,4 +108,8 @@ export const SECTIONS: Section[] = [
 export function findPage([path = "", id, ...rest]: string[]): PageRoute | undefined {
   if (rest.length) return undefined;
   return SECTIONS.find((section) => section.path === path)?.[id ? "detail" : "index"];
+}
+
+export function mayOpen({ actions, operation }: PageRoute): boolean {
+  return actions.some(can) && (!operation || canCall(operation));
 }
