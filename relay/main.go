@@ -4,6 +4,7 @@
 //	fromkafka          the records of a Kafka topic, posted to a webhook
 //	internal/cli       flags, and the connection to Orbit
 //	internal/kafka     the connection to Kafka
+//	internal/web       HTTP requests, and their signatures
 //	internal/health    the health port and metrics
 //	internal/retry     back-off
 //	internal/throttle  the limit on repeated log lines

@@ -14,7 +14,6 @@
 //	webhook.go      one request to Orbit, and what its answer means
 //	headers.go      a record's place, key and headers in that request
 //	dead_letter.go  the copy of a refused record
-//	probe.go        the check that the topic can be read
 //	status.go       readiness, metrics and the log
 package fromkafka
 
@@ -25,6 +24,7 @@ import (
 	"orbit-relay/internal/cli"
 	"orbit-relay/internal/health"
 	"orbit-relay/internal/kafka"
+	"orbit-relay/internal/web"
 )
 
 const synopsis = `Usage: orbit-relay from-kafka --topic TOPIC --group GROUP --webhook URL --secret-file FILE [FLAGS]
@@ -35,7 +35,7 @@ const maxConcurrency = 1000
 
 type options struct {
 	kafka          kafka.Connection
-	webhook        webhookOptions
+	webhook        web.WebhookOptions
 	topic          string
 	group          string
 	deadLetter     string
@@ -68,7 +68,7 @@ func parseOptions(arguments []string) (*options, error) {
 	o := &options{}
 	flags := cli.NewFlags(synopsis)
 	o.kafka.AddFlags(flags)
-	o.webhook.addFlags(flags)
+	addWebhookFlags(flags, &o.webhook)
 	health.AddFlag(flags, &o.healthAddress)
 	flags.StringVar(&o.topic, "topic", "", "`TOPIC` to read")
 	flags.StringVar(&o.group, "group", "", "Consumer `GROUP`, whose relays share the partitions and the offsets")

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"orbit-relay/internal/web"
 )
 
 const (
@@ -23,7 +25,7 @@ const (
 // consumer is one member of the group.
 type consumer struct {
 	options *options
-	webhook *webhook
+	webhook *web.Webhook
 	status  *status
 	// slots has an element for each request in flight.
 	slots chan struct{}
@@ -36,7 +38,7 @@ type consumer struct {
 	partitions map[int32]*partition
 }
 
-func newConsumer(o *options, hook *webhook) *consumer {
+func newConsumer(o *options, hook *web.Webhook) *consumer {
 	return &consumer{
 		options:        o,
 		webhook:        hook,
@@ -77,7 +79,7 @@ func (c *consumer) run(ctx context.Context) error {
 		return err
 	}
 	defer c.leave()
-	go c.probeTopic(ctx)
+	go c.status.probe.Run(ctx, c.client, c.options.topic)
 	for ctx.Err() == nil {
 		c.client.PollFetches(ctx).EachTopic(func(topic kgo.FetchTopic) {
 			for _, fetched := range topic.Partitions {
@@ -160,7 +162,7 @@ func (c *consumer) release(ids []int32) {
 
 // leave revokes all partitions, and lets the other relays take them at once.
 func (c *consumer) leave() {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout+2*kafkaTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), web.RequestTimeout+2*kafkaTimeout)
 	defer cancel()
 	if err := c.client.LeaveGroupContext(ctx); err != nil {
 		slog.Warn("cannot leave the group; Kafka will wait for the session timeout", "error", err)

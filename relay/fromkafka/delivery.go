@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"orbit-relay/internal/retry"
+	"orbit-relay/internal/web"
 )
 
 // outagePause keeps a backlog from being tried at full speed while no request can succeed.
@@ -30,7 +31,7 @@ const (
 
 // Codes that do not come from Orbit.
 const (
-	unavailable      = "UNAVAILABLE"
+	unavailable      = web.Unavailable
 	emptyValue       = "EMPTY_VALUE"
 	headersTooLarge  = "HEADERS_TOO_LARGE"
 	deadLetterFailed = "DEAD_LETTER_FAILED"
@@ -55,8 +56,8 @@ func (c *consumer) deliver(open context.Context, e *entry) result {
 		return result{outcome: abandoned}
 	}
 	defer func() { <-c.slots }()
-	r := c.webhook.post(e)
-	if r.outcome == refused && r.code == notFound && c.mayStillAppear(e) {
+	r := c.post(e)
+	if r.outcome == refused && r.code == web.NotFound && c.mayStillAppear(e) {
 		return c.status.count(e, result{retried, r.code, r.message})
 	}
 	if r.outcome == refused && c.options.deadLetter != "" {

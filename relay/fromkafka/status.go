@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"orbit-relay/internal/health"
+	"orbit-relay/internal/kafka"
 	"orbit-relay/internal/throttle"
 )
 
@@ -20,10 +21,10 @@ var loggedMessages = []string{
 
 // status is the relay's connection state and counters. It logs their changes.
 type status struct {
-	log       throttle.Log
-	isKafkaUp atomic.Bool
-	isMember  atomic.Bool
-	records   map[outcome]*atomic.Int64
+	log      throttle.Log
+	probe    kafka.Probe
+	isMember atomic.Bool
+	records  map[outcome]*atomic.Int64
 }
 
 func newStatus() *status {
@@ -67,23 +68,12 @@ func (s *status) fetchFailed(partition int32, err error) {
 	}
 }
 
-func (s *status) setProbe(topic string, err error) {
-	wasUp := s.isKafkaUp.Swap(err == nil)
-	switch {
-	case err == nil && !wasUp:
-		s.log.Reset("probe")
-		slog.Info("connected to Kafka", "topic", topic)
-	case err != nil && s.log.Allow("probe"):
-		slog.Error("cannot read the topic", "topic", topic, "error", err)
-	}
-}
-
 // Ready ignores Orbit and stopped partitions: both show in the metrics, and replacing the relay would cure neither.
 func (c *consumer) Ready() error {
-	switch {
-	case !c.status.isKafkaUp.Load():
-		return errors.New("the topic cannot be read; see the relay's log")
-	case !c.status.isMember.Load():
+	if err := c.status.probe.Ready(); err != nil {
+		return err
+	}
+	if !c.status.isMember.Load() {
 		return errors.New("the relay is not a member of its group; see its log")
 	}
 	return nil
@@ -118,6 +108,6 @@ func (c *consumer) Metrics(context.Context) []health.Metric {
 		health.Gauge("orbit_relay_assigned_partitions", "Partitions of this relay.", float64(len(c.partitions))),
 		health.Gauge("orbit_relay_pending_records", "Fetched records that are not finished.", float64(pending)),
 		health.Gauge("orbit_relay_oldest_pending_age_seconds", "Age of the oldest such record.", oldestAge.Seconds()),
-		health.Gauge("orbit_relay_kafka_up", "1 if the topic is reachable.", health.Number(c.status.isKafkaUp.Load())),
+		c.status.probe.Metric(),
 	}
 }

@@ -1,4 +1,4 @@
-// Package kafka holds the connection to Kafka: the brokers, TLS and SASL.
+// Package kafka holds the connection to Kafka: the brokers, TLS, SASL and the check of a topic.
 package kafka
 
 import (
