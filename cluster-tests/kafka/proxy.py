@@ -1,6 +1,7 @@
 """A proxy before the webhook, with which a test sees, delays and fails the relay's requests."""
 
 import base64
+import socket
 from collections.abc import Callable
 from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -18,6 +19,8 @@ class Request(NamedTuple):
     offset: int
     key: bytes
     forward: Callable[[], Answer]
+    # Closes its side of the connection before the last byte of the body.
+    forward_partly: Callable[[], Answer]
 
 
 class Proxy(ThreadingHTTPServer):
@@ -41,15 +44,18 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         body = self.rfile.read(int(self.headers["content-length"]))
 
-        def forward() -> Answer:
+        def forward(is_whole: bool = True) -> Answer:
             with self.server.node.connect() as connection:
                 headers = {name: value for name, value in self.headers.items() if name != "Host"}
-                connection.request("POST", self.path, body, headers)
+                connection.request("POST", self.path, body if is_whole else body[:-1], headers)
+                if not is_whole:
+                    connection.sock.shutdown(socket.SHUT_WR)
                 response = receive(connection)
             return response.status, response.text
 
         key = base64.b64decode(self.headers.get("kafka-key", ""))
-        request = Request(int(self.headers["kafka-partition"]), int(self.headers["kafka-offset"]), key, forward)
+        partition, offset = int(self.headers["kafka-partition"]), int(self.headers["kafka-offset"])
+        request = Request(partition, offset, key, forward, lambda: forward(is_whole=False))
         self.server.requests.append(request)
         status, text = self.server.answer(request)
         # The test may have killed the relay.

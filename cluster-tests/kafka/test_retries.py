@@ -67,6 +67,17 @@ def test_overload_server_errors_and_foreign_answers(sandbox, topic, webhook, pro
         assert [offset for offset in proxy.offsets() if offset % count == first] == [first, first, first + count]
 
 
+def test_a_body_that_a_proxy_cuts_short(sandbox, topic, webhook, proxy, dead_letter):
+    webhook.create()
+    topic.produce([Record('{"n": 1}')])
+    proxy.answer = lambda request: request.forward_partly() if len(proxy.requests) == 1 else request.forward()
+    relay = Relay(sandbox, topic, proxy.url, dead_letter)
+    topic.await_committed()
+
+    assert webhook.inputs() == [{"n": 1}]
+    assert "the body is incomplete" in relay.log()
+
+
 def test_a_wrong_path_is_not_taken_for_a_missing_execution(sandbox, topic, webhook, dead_letter):
     topic.produce([Record("{}")])
     url = webhook.create().url.replace("/hooks/", "/v1/hooks/")

@@ -58,6 +58,8 @@ func classify(a web.Answer) result {
 		return result{retried, unavailable, fmt.Sprintf("status %d, and no answer of a webhook", a.Status)}
 	case a.Code == web.NotFound && !a.IsFromWebhook:
 		return result{retried, unavailable, "the URL is not that of a webhook; check --webhook"}
+	case a.IsIncomplete():
+		return result{retried, unavailable, a.Message}
 	case a.IsRefusal():
 		return result{refused, a.Code, a.Message}
 	}

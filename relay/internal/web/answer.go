@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 )
 
 const (
@@ -42,9 +43,15 @@ func ReadAnswer(response *http.Response) Answer {
 	return Answer{response.StatusCode, isFromWebhook, fields.Outcome, fields.Error.Code, fields.Error.Message}
 }
 
+// IsIncomplete reports whether the node got only a part of the body, as when a proxy fails during the request. Only
+// the message tells that from an invalid body.
+func (a Answer) IsIncomplete() bool {
+	return a.Code == "INVALID_REQUEST" && strings.HasPrefix(a.Message, "the body is incomplete")
+}
+
 // IsRefusal reports whether a webhook of Orbit has refused the message for its content.
 func (a Answer) IsRefusal() bool {
-	if a.Code == NotFound && !a.IsFromWebhook {
+	if a.IsIncomplete() || (a.Code == NotFound && !a.IsFromWebhook) {
 		return false
 	}
 	return a.Status < http.StatusInternalServerError && slices.Contains(refusals, a.Code)
