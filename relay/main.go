@@ -2,10 +2,14 @@
 //
 //	postgres           starts and signals from the table orbit.outbox
 //	fromkafka          the records of a Kafka topic, posted to a webhook
+//	tokafka            the change feed, written to a Kafka topic
+//	towebhook          the change feed, posted to a URL
+//	internal/feed      the reader of the change feed, and its cursor file
 //	internal/cli       flags, and the connection to Orbit
 //	internal/kafka     the connection to Kafka
 //	internal/web       HTTP requests, and their signatures
 //	internal/health    the health port and metrics
+//	internal/durable   synced writes of files
 //	internal/retry     back-off
 //	internal/throttle  the limit on repeated log lines
 package main
@@ -23,6 +27,8 @@ import (
 	"orbit-relay/fromkafka"
 	"orbit-relay/internal/cli"
 	"orbit-relay/postgres"
+	"orbit-relay/tokafka"
+	"orbit-relay/towebhook"
 	"orbit-sdk/orbit"
 )
 
@@ -35,6 +41,8 @@ type command struct {
 var commands = []command{
 	{"postgres", "Deliver the starts and signals that transactions have queued in PostgreSQL", postgres.Main},
 	{"from-kafka", "Post the records of a Kafka topic to a webhook", fromkafka.Main},
+	{"to-kafka", "Write the changes of executions to a Kafka topic", tokafka.Main},
+	{"to-webhook", "Post the changes of executions to a URL", towebhook.Main},
 }
 
 func main() {

@@ -2,6 +2,7 @@
 package web
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"net/url"
@@ -50,7 +51,7 @@ func NewClient(files TLSFiles, connections int, timeout time.Duration) (*http.Cl
 
 // Send sends a request with a JSON body. Its error omits the URL, whose path or query can hold a credential.
 func Send(client *http.Client, request *http.Request) (*http.Response, error) {
-	request.Header.Set("content-type", "application/json")
+	request.Header.Set("content-type", cmp.Or(request.Header.Get("content-type"), "application/json"))
 	request.Header.Set("user-agent", "orbit-relay/"+orbit.Version)
 	response, err := client.Do(request)
 	if failure, ok := errors.AsType[*url.Error](err); ok {
