@@ -1,1 +1,1 @@
-"""The long suite `kafka`: intake under faults, and its throughput."""
+"""The long suite `kafka`: intake and output under faults, the throughput of intake, and the feed's delay."""

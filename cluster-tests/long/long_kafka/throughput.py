@@ -2,9 +2,11 @@
 
 import itertools
 import json
+import statistics
 import subprocess
 import time
 from argparse import Namespace
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -54,7 +56,21 @@ def run(sandbox: Sandbox, options: Namespace) -> dict[str, Any]:
             await_finished(step)
         return count / (time.monotonic() - began)
 
-    figures = compare(options.rounds, direct_rate, relay_rate)
+    node_cpu: dict[str, list[float]] = {"direct": [], "relay": []}
+
+    def with_cpu(side: str, rate: Callable[[], float]) -> Callable[[], float]:
+        def measure() -> float:
+            before = cpu_seconds(webhook.node.process)
+            result = rate()
+            node_cpu[side].append(cpu_seconds(webhook.node.process) - before)
+            return result
+
+        return measure
+
+    figures = compare(options.rounds, with_cpu("direct", direct_rate), with_cpu("relay", relay_rate))
+    # The ratio of the rates if only the node's CPU limits them. Other load on the machine hardly changes it.
+    pairs = zip(node_cpu["direct"][1:], node_cpu["relay"][1:], strict=True)
+    figures["ratio_by_node_cpu"] = round(statistics.median(old / new for old, new in pairs), 2)
     missed = [f"the relay reaches under {MIN_RATIO} of the webhook's rate"] if figures["ratio"] < MIN_RATIO else []
     # The node has served both sides, and the relay only one.
     cpu_ratio = round(2 * cpu_seconds(relay.process) / cpu_seconds(webhook.node.process), 2)

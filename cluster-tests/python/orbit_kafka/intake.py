@@ -3,7 +3,7 @@
 from typing import Any, Self
 
 from orbit_nodes.relay import RELAY, RelayProcess
-from orbit_nodes.sandbox import TIMEOUT, Node, Sandbox, until
+from orbit_nodes.sandbox import Node, Sandbox, until
 
 from .topic import Topic
 
@@ -59,10 +59,6 @@ class Relay(RelayProcess):
         target = [f"--webhook={url}", f"--secret-file={self.secret_file}"]
         super().__init__(sandbox, [str(RELAY), "from-kafka", *source, *target, *flags], index)
 
-    def stop(self) -> None:
-        self.process.terminate()
-        assert self.process.wait(TIMEOUT) == 0
-
     def records(self) -> dict[str, int]:
         """The counts by result, without zeros."""
         return self._labelled("records_total")
@@ -71,16 +67,6 @@ class Relay(RelayProcess):
         """The stopped partitions by reason, without zeros."""
         return self._labelled("stopped_partitions")
 
-    def _labelled(self, family: str) -> dict[str, int]:
-        metrics = self.metrics().items()
-        return {name.split('"')[1]: int(value) for name, value in metrics if value and name.startswith(family)}
-
     def await_partitions(self, count: int) -> Self:
         until(f"{self.name} to have {count} partitions", lambda: self.metrics()["assigned_partitions"] == count)
         return self
-
-    def log(self) -> str:
-        return self._sandbox.log(self.name)
-
-    def await_log(self, text: str) -> None:
-        until(f"{text!r} in the log of {self.name}", lambda: text in self.log())

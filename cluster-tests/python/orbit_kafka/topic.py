@@ -78,10 +78,15 @@ class Topic:
         assert not any(errors), next(filter(None, errors))
 
     def read(self) -> list[Message]:
-        """All records of a topic with one partition and no transactions."""
-        with closing(Consumer(self.broker.client_settings() | {"group.id": "reader"})) as consumer:
-            consumer.assign([TopicPartition(self.name, 0, 0)])
-            return consumer.consume(self.ends()[0], TIMEOUT)
+        """All records of a topic without transactions, in order per partition."""
+        messages: list[Message] = []
+        # A short wait lets the next partition's fetch begin soon.
+        settings = {"group.id": "reader", "fetch.wait.max.ms": 10}
+        with closing(Consumer(self.broker.client_settings() | settings)) as consumer:
+            for partition, end in enumerate(self.ends()):
+                consumer.assign([TopicPartition(self.name, partition, 0)])
+                messages += consumer.consume(end, TIMEOUT) if end else []
+        return messages
 
     def ends(self) -> list[int]:
         def end(partition: int) -> int:
