@@ -3,10 +3,12 @@
 import pytest
 from orbit_kafka.broker import Broker
 from orbit_kafka.intake import Webhook
+from orbit_kafka.output import Workflow
 from orbit_kafka.topic import Topic
 from orbit_nodes.sandbox import open_sandbox
 from pki import Certificate
 from proxy import Proxy
+from receiver import Receiver
 
 PLAIN = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_relay="right";'
 SCRAM = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
@@ -70,3 +72,13 @@ def webhook(node, name):
 @pytest.fixture
 def proxy(sandbox, webhook):
     return sandbox.serve(Proxy(sandbox.port + 50, webhook))
+
+
+@pytest.fixture
+def workflow(node, name):
+    return Workflow(node, name)
+
+
+@pytest.fixture
+def receiver(sandbox):
+    return sandbox.serve(Receiver(sandbox.port + 51))
