@@ -78,7 +78,8 @@ uiTest(
     await tab.confirm("Rerun 2 executions");
     await tab.sees("2 of 2 done");
     await tab.open("?workflow=parcel");
-    await tab.link("Failed 0").waitFor();
+    await tab.region("Latest executions").waitFor();
+    assert.equal(await tab.link(/^Failed/).count(), 0);
   },
 );
 
