@@ -14,8 +14,6 @@ use crate::value::{Payload, Value};
 pub(crate) const MUTABLE_MAX: usize = 100;
 /// Maximum size of a string in an update.
 const STRING_BYTES_MAX: usize = 1_000;
-/// The first rules whose message about a wrong type says what to do.
-const RULES_WITH_ADVICE: u32 = 3;
 
 pub(crate) fn kind_named(name: &str) -> Option<AttributeKind> {
     Some(match name {
@@ -28,32 +26,30 @@ pub(crate) fn kind_named(name: &str) -> Option<AttributeKind> {
     })
 }
 
-/// Checks the type of a value.
-pub(crate) fn typed(kind: AttributeKind, value: Value, rules: u32) -> Result<Value, String> {
-    let fits = match (kind, &value) {
+/// Null has every type.
+pub(crate) fn has_type(value: &Value, kind: AttributeKind) -> bool {
+    match (kind, value) {
         (_, Value::Null) => true,
         (AttributeKind::String, value) => value.as_str().is_some(),
         (AttributeKind::Integer | AttributeKind::Time, Value::Int(_)) => true,
         (AttributeKind::Number, Value::Int(_) | Value::Double(_)) => true,
         (AttributeKind::Boolean, value) => value.as_bool().is_some(),
         _ => false,
-    };
-    let expected = match kind {
-        _ if fits => return Ok(value),
-        // Older rules keep their message, which a replay compares.
-        _ if rules < RULES_WITH_ADVICE => "",
-        AttributeKind::Time => ": a `time` is a whole number of ms since 1970; convert RFC 3339 text with timestamp(…)",
-        AttributeKind::String => ": a `string`; convert it with string(…)",
-        AttributeKind::Integer => ": an `integer`",
-        AttributeKind::Number => ": a `number`",
-        AttributeKind::Boolean => ": a `boolean`",
-    };
-    Err(format!("the attribute is {}, declared otherwise{expected}", value.kind()))
+    }
 }
 
 /// Checks the new value of one attribute. The message omits the value, which may be personal data.
 pub(crate) fn check_value(name: &str, kind: AttributeKind, value: &Value) -> Result<(), String> {
-    typed(kind, value.clone(), RULES_WITH_ADVICE).map_err(|reason| format!("cannot set `{name}`: {reason}"))?;
+    if !has_type(value, kind) {
+        let expected = match kind {
+            AttributeKind::String => "a string",
+            AttributeKind::Integer => "an integer",
+            AttributeKind::Number => "a number",
+            AttributeKind::Boolean => "true or false",
+            AttributeKind::Time => "a time in whole ms since 1970",
+        };
+        return Err(format!("cannot set `{name}`: it takes {expected}, and the value is of type {}", value.kind()));
+    }
     match value.as_str().map_or(0, str::len) {
         ..=STRING_BYTES_MAX => Ok(()),
         bytes => Err(format!("cannot set `{name}`: the value has {bytes} bytes, and the limit is {STRING_BYTES_MAX}")),

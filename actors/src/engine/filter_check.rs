@@ -71,7 +71,7 @@ impl EngineCore {
         }
     }
 
-    /// A message for each attribute of a filter that is mutable in any selected version. A deletion by such a filter
+    /// A message if an attribute of a filter is mutable in any selected version. A deletion by such a filter
     /// misses the executions that had the value earlier.
     pub async fn mutable_conditions(&self, query: &ExecutionQuery) -> Result<Vec<String>> {
         let conditions = attribute_conditions(query);
@@ -85,10 +85,13 @@ impl EngineCore {
             let is_named = |name: &&String| names.contains(&name.as_str()) || names.contains(&ANY_ATTRIBUTE);
             mutable.extend(definition.extras.mutable_attributes.keys().filter(is_named).cloned());
         }
-        let advice = "to delete a person's data, filter on a fixed attribute";
-        let message =
-            |name| format!("`{name}` is mutable, so this misses executions that had the value earlier; {advice}");
-        Ok(mutable.into_iter().map(message).collect())
+        let message = |name| {
+            format!(
+                "`{name}` is mutable, so this misses executions that had the value earlier; to delete a person's \
+                 data, filter on a fixed attribute"
+            )
+        };
+        Ok(Vec::from_iter(mutable.first().map(message)))
     }
 
     /// The workflow and the version of each definition that a query can match.
@@ -96,7 +99,8 @@ impl EngineCore {
         let mut versions = Vec::new();
         for name in self.selectable_workflows(query).await?.iter().filter(|name| query.accepts_workflow(name)) {
             let names = self.router()?.definitions.version_names(name)?;
-            versions.extend(names.into_iter().map(|version| (name.clone(), version)));
+            let wanted = names.into_iter().filter(|version| query.filter.version.as_ref().is_none_or(|it| it == version));
+            versions.extend(wanted.map(|version| (name.clone(), version)));
         }
         Ok(versions)
     }

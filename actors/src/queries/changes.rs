@@ -12,6 +12,7 @@ use std::time::Duration;
 use futures::future::{join_all, select_all};
 use orbit_wire::api as pb;
 use orbit_wire::engine::{ChangeRow, Status};
+use sha2::{Digest, Sha256};
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use uuid::Uuid;
 
@@ -129,7 +130,7 @@ fn merge(cursor: &mut Cursor, pages: Vec<ShardPage>, limit: usize) -> pb::ReadCh
         ends[usize::from(*shard)] = cursor.positions[usize::from(*shard)];
     }
     cursor.positions = ends;
-    let changes = found.into_iter().map(|(_, shard, position, row)| message(id(cursor.cluster, shard, position), row));
+    let changes = found.into_iter().map(|(_, shard, position, row)| message(id(shard, position, &row), row));
     pb::ReadChangesResponse {
         changes: changes.collect(),
         cursor: cursor.encode(),
@@ -138,9 +139,10 @@ fn merge(cursor: &mut Cursor, pages: Vec<ShardPage>, limit: usize) -> pb::ReadCh
     }
 }
 
-/// A restored cluster uses positions again, so the id includes the cluster.
-fn id(cluster: Uuid, shard: ShardId, position: Position) -> String {
-    format!("{}-{shard}-{}", cluster.simple(), hex::encode(position).trim_start_matches('0'))
+/// A change keeps its id in a restored cluster. That uses later positions again, but at other times.
+fn id(shard: ShardId, position: Position, row: &ChangeRow) -> String {
+    let place = [&shard.to_be_bytes()[..], &position, &row.time_ms.to_be_bytes()].concat();
+    hex::encode(&Sha256::new().chain_update(place).chain_update(&row.execution_id).finalize()[..16])
 }
 
 fn message(id: String, row: ChangeRow) -> pb::ExecutionChange {
@@ -173,6 +175,16 @@ mod tests {
         let change = |(entry, &time_ms)| (end_of_entry(entry), Proto(ChangeRow { time_ms, ..ChangeRow::default() }));
         let changes = (1..).zip(times_ms).map(change).collect();
         ShardPage { shard, changes, end: end_of_entry(9), has_more: false, is_expired: false }
+    }
+
+    #[test]
+    fn id_survives_a_restore_but_differs_if_its_position_is_used_again() {
+        let id = |cluster, time_ms| {
+            let mut cursor = Cursor { cluster, positions: vec![end_of_entry(0)] };
+            merge(&mut cursor, vec![page(0, &[time_ms])], 1).changes.remove(0).id
+        };
+        assert_eq!(id(Uuid::nil(), 5), id(Uuid::max(), 5));
+        assert_ne!(id(Uuid::nil(), 5), id(Uuid::nil(), 6));
     }
 
     #[test]

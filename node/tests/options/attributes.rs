@@ -40,7 +40,7 @@ fn filters_see_each_update_with_its_commit_and_a_deletion_leaves_no_index_row() 
 #[test]
 fn update_of_the_wrong_type_or_size_fails_its_step_and_sets_nothing() {
     let shop = Shop::new(&[&document("request", REQUEST)]);
-    for (id, to, cause) in [("a", json!(7), "a `string`"), ("b", json!("x".repeat(1_001)), "the limit is 1000")] {
+    for (id, to, cause) in [("a", json!(7), "takes a string"), ("b", json!("x".repeat(1_001)), "the limit is 1000")] {
         shop.assign("request", id, to);
         let state = shop.ends(id, "FAILED");
         assert_says(&state["error"]["message"], cause);
@@ -92,9 +92,23 @@ async fn lists_counts_and_batches_match_any_value_of_a_list() {
     let request = pb::ListExecutionsRequest { attributes: attributes.into(), ..Default::default() };
     assert_eq!(grpc(&shop.node).await.list_executions(request).await.unwrap().into_inner().executions.len(), 2);
 
-    shop.batch(json!({"action": "pause", "filter": {"workflows": "a,c", "attr.assignee.in": ["Lee", "Ana"]}}));
+    shop.batch(json!({"action": "pause", "filter": {"workflows": ["a", "c"], "attr.assignee.in": ["Lee", "Ana"]}}));
     assert_eq!(shop.ids("status=PAUSED"), ["4"]);
-    for filter in [json!({"attr.assignee.in": []}), json!({"attr.assignee.in": null}), json!({"workflows": ""})] {
+    for filter in [json!({"attr.assignee.in": []}), json!({"attr.assignee.in": null}), json!({"workflows": []})] {
         assert_eq!(shop.send("executions:batch", json!({"action": "cancel", "filter": filter})).status, 400);
     }
+}
+
+#[test]
+fn unordered_update_and_misspelt_expectation_are_reported() {
+    let node = NodeProcess::new();
+    let says = |command: &str, body: &str| {
+        let path = node.write("request.yaml", document("request", body));
+        let output = crate::process::orbit().arg(command).arg(path).output().unwrap();
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
+    };
+    assert!(!says("check", REQUEST).contains("at once"));
+    assert_says(says("check", &REQUEST.replace(", after: [work]", "")), "`done` depends on no step");
+    node.write("request.test.yaml", "- {name: typo, expect: {status: running, attributes: {stge: null}}}");
+    assert_says(says("test", REQUEST), "attribute stge");
 }

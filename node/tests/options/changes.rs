@@ -112,6 +112,7 @@ fn cursor_that_would_skip_changes_is_refused_with_the_cause() {
     assert_eq!(shop.changes(json!({"cursor": current}), "kind"), [""; 0]);
     for (request, cause) in [
         (json!({"cursor": ""}), "damaged"),
+        (json!({"exclude_workflows": ["a,b"]}), "cannot be the name"),
         (json!({"start": "newest"}), "now or oldest"),
         (json!({"kinds": ["state"]}), "one of status"),
         (json!({"kinds": ["deleted"], "statuses": ["failed"]}), "only to the kind"),
@@ -126,7 +127,8 @@ fn command_continues_after_the_cursor_in_its_file() {
     let shop = Shop::new(&[&document("order", WAITS)]);
     let path = shop.node.write("cursor", "");
     let command = format!("changes --cursor-file {}", path.display());
-    assert_says(shop.node.cli(&command).unwrap_err(), "it is empty");
+    assert_says(shop.node.cli(&command).unwrap_err(), "is empty");
+    assert_says(shop.run("changes --workflow ord*,odrer"), "no workflow matches `odrer`");
     std::fs::remove_file(&path).unwrap();
     for id in ["first", "second"] {
         shop.start("order", id);

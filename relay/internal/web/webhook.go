@@ -49,7 +49,7 @@ func (w *Webhook) signingKey() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--secret-file: %w", err)
 	}
-	encoded := strings.TrimPrefix(strings.TrimSpace(string(text)), "whsec_")
+	encoded := strings.TrimPrefix(strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff")), "whsec_")
 	key, err := base64.RawStdEncoding.DecodeString(strings.TrimRight(encoded, "="))
 	if err != nil || len(key) == 0 {
 		return nil, errors.New("--secret-file must hold a secret of the scheme standard: Base64, after any whsec_")

@@ -146,16 +146,19 @@ fn compare_history(expect: &Expect, simulated: &SimulatedRun, differences: &mut 
         let actual = format!("{:?}", simulated.first_batches.as_deref().unwrap_or_default());
         differences.push(Difference::new("first_batches", format!("{expected:?}"), actual));
     }
-    compare_attributes(expect, &simulated.history, differences);
+    compare_attributes(expect, simulated, differences);
     compare_events(expect, &simulated.history, differences);
 }
 
-fn compare_attributes(expect: &Expect, history: &[Recorded], differences: &mut Vec<Difference>) {
+fn compare_attributes(expect: &Expect, simulated: &SimulatedRun, differences: &mut Vec<Difference>) {
     let mut attributes = BTreeMap::new();
-    history.iter().for_each(|recorded| evolve_attributes(&mut attributes, &recorded.event));
+    simulated.history.iter().for_each(|recorded| evolve_attributes(&mut attributes, &recorded.event));
     for (name, expected) in &expect.attributes {
+        let is_declared = attributes.contains_key(name) || simulated.run.definition().attributes.contains_key(name);
         let actual = attributes.remove(name).unwrap_or_default();
-        if actual != *expected {
+        if !is_declared {
+            differences.push(Difference::new(format!("attribute {name}"), "its declaration", "none in the workflow"));
+        } else if actual != *expected {
             differences.push(Difference::new(
                 format!("attribute {name}"),
                 display_value(expected),

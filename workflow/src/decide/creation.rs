@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use super::facts::Facts;
 use super::{EVENT_BYTES_MAX, StartScope, violation};
-use crate::attributes::typed;
+use crate::attributes::has_type;
 use crate::contract::ValueFault;
+use crate::definition::{AttributeKind, Definition};
 use crate::definition::extras::LoadedDefinition;
-use crate::definition::Definition;
 use crate::event::TaskError;
 use crate::expression::Standalone;
 use crate::size_limit::SizeLimit;
@@ -124,4 +124,18 @@ pub fn restore_digits(result: Payload, input: &Payload) -> Result<Payload, Strin
     let results = [result];
     let sources = [Source { name: "input".to_owned(), payload: input.clone() }];
     Digits::find(&results, &sources, Strings::Parsed).restore(&results[0])
+}
+
+fn typed(kind: AttributeKind, value: Value, rules: u32) -> Result<Value, String> {
+    let expected = match kind {
+        _ if has_type(&value, kind) => return Ok(value),
+        // Older rules keep their message, which a replay compares.
+        _ if rules < 3 => "",
+        AttributeKind::Time => ": a `time` is a whole number of ms since 1970; convert RFC 3339 text with timestamp(…)",
+        AttributeKind::String => ": a `string`; convert it with string(…)",
+        AttributeKind::Integer => ": an `integer`",
+        AttributeKind::Number => ": a `number`",
+        AttributeKind::Boolean => ": a `boolean`",
+    };
+    Err(format!("the attribute is {}, declared otherwise{expected}", value.kind()))
 }

@@ -137,6 +137,7 @@ pub(super) fn check<'a>(document: &'a Marked, report: &mut Report) -> Option<Che
     let graph = graph::check(&outline, &uses, report);
     advice::check(&outline, &uses, report);
     ineffective::check(&outline, report);
+    attributes::check_order(&outline, &graph, report);
     saga::check(document, &outline, &graph, report);
     Some(CheckedDocument { outline, graph, ir_version })
 }

@@ -17,8 +17,8 @@ fn step_may_set_only_mutable_attributes_to_their_type() {
     for (update, cause) in [
         ("{owner: me}", "`mutable: true`"),
         ("{stgae: a}", "`mutable: true`"),
-        ("{stage: 5}", "a `string`"),
-        ("{stage: [a]}", "a `string`"),
+        ("{stage: 5}", "takes a string"),
+        ("{stage: [a]}", "takes a string"),
         ("{due: '2030-01-01T00:00:00Z'}", "ms since 1970"),
         ("{}", "at least one"),
         ("{stage: '${steps.nope.output}'}", "unknown step"),

@@ -200,7 +200,13 @@ pub(super) fn check_workflows(field: &str, names: &[String]) -> Result<()> {
     if names.len() > WORKFLOWS_MAX {
         return Err(Error::invalid(format!("`{field}` has more than {WORKFLOWS_MAX} names")));
     }
-    names.iter().try_for_each(|name| super::validate::name(field, name))
+    names.iter().try_for_each(|name| super::validate::name(field, name))?;
+    // A list that is passed as one name would match nothing, in silence.
+    let fits = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"._-*".contains(&byte);
+    match names.iter().find(|name| !name.bytes().all(fits)) {
+        Some(name) => Err(Error::invalid(format!("`{field}` has {name:?}, which cannot be the name of a workflow"))),
+        None => Ok(()),
+    }
 }
 
 /// Removes the entries of the form `NAME.OPERATOR`, and the one for any attribute.
@@ -311,7 +317,10 @@ impl<'de> Visitor<'de> for Reader {
                 "parent" => filter.parent = optional()?,
                 "id_prefix" => filter.id_prefix = optional()?,
                 "step" => optional()?.map_or(Ok(()), |step| filter.add_attribute(STEP, step))?,
-                "workflows" => optional()?.map_or(Ok(()), |names| filter.add_attribute(WORKFLOWS, names))?,
+                "workflows" => {
+                    let names = members.next_value::<Option<Names>>()?;
+                    names.map_or(Ok(()), |names| filter.add_attribute(WORKFLOWS, names.joined()))?;
+                }
                 "finished_since" => optional()?.map_or(Ok(()), |time| filter.add_attribute(FINISHED_SINCE, time))?,
                 "finished_until" => optional()?.map_or(Ok(()), |time| filter.add_attribute(FINISHED_UNTIL, time))?,
                 "oldest_first" => filter.oldest_first = optional()?,
@@ -339,6 +348,23 @@ impl<'de> Visitor<'de> for Reader {
             }
         }
         Ok(filter)
+    }
+}
+
+/// The value of `workflows`.
+#[derive(serde::Deserialize)]
+#[serde(untagged, expecting = "a list of workflow names")]
+enum Names {
+    Joined(String),
+    List(Vec<String>),
+}
+
+impl Names {
+    fn joined(self) -> String {
+        match self {
+            Self::Joined(names) => names,
+            Self::List(names) => names.join(","),
+        }
     }
 }
 

@@ -79,7 +79,8 @@ pub(crate) fn combine(filters: &[Conditions]) -> Result<BTreeMap<&str, &str>, Er
     let mut combined = BTreeMap::new();
     for (key, value) in filters.iter().flat_map(|conditions| &conditions.0) {
         if combined.insert(key.as_str(), value.as_str()).is_some() {
-            return Err(Error::Usage(format!("duplicate filter key {key}; conditions are combined with AND")));
+            let lists = r#"for any of several values, write workflows=a,b or attr.NAME.in=["a","b"]"#;
+            return Err(Error::Usage(format!("duplicate filter key {key}; conditions are combined with AND; {lists}")));
         }
     }
     Ok(combined)

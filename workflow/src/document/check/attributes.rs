@@ -1,9 +1,10 @@
 //! A fixed attribute needs a value, and `set_attributes` may name only mutable ones (L1).
 
 use super::Report;
+use super::graph::Graph;
 use crate::attributes::{MUTABLE_MAX, check_value, kind_named, not_mutable};
 use crate::document::marked::{Entry, Marked, Tree};
-use crate::document::outline::Outline;
+use crate::document::outline::{Kind, Outline};
 use crate::expression::is_spliced;
 use crate::value::Value;
 use crate::value::pointer::join;
@@ -28,6 +29,20 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
             report.fault(update.place, &path, "`set_attributes` needs at least one attribute");
         }
         named(Some(update)).for_each(|entry| check_entry(entry, &mutable, &join(&path, &entry.key), report));
+    }
+}
+
+/// Notes each update that is written after some work, but depends on nothing and so does not wait for it.
+pub(super) fn check_order(outline: &Outline<'_>, graph: &Graph, report: &mut Report) {
+    for block in &outline.blocks {
+        let is_instant = |index: &&usize| matches!(outline.steps[**index].kind, Some(Kind::SetAttributes | Kind::Compute));
+        for &index in block.steps.iter().skip_while(is_instant) {
+            let step = &outline.steps[index];
+            if step.kind == Some(Kind::SetAttributes) && graph.depends_on[index].is_empty() {
+                let message = format!("`{}` depends on no step, so it sets its attributes at once; add `after`", step.id);
+                report.note(step.node.place, &step.path, message);
+            }
+        }
     }
 }
 

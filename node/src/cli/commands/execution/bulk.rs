@@ -31,7 +31,8 @@ const POLL_INTERVAL: (Duration, Duration) = (Duration::from_millis(50), Duration
 pub(crate) struct BulkOptions {
     /// Act on all matching executions. Keys: status, workflow, version, schedule, since, until, attention, problem,
     /// error_code, parent, id_prefix, step, finished_since, finished_until and attr.NAME; values and comparisons as in
-    /// `list`. In an attribute's value, write `,,` for a comma that is followed by `NAME=`.
+    /// `list`. For any of several, write `workflows=a,b` or `attr.NAME.in=["a","b"]`.
+    /// In an attribute's value, write `,,` for a comma that is followed by `NAME=`.
     #[arg(long, value_name = "KEY=VALUE,…", value_parser = filter::parse)]
     filter: Vec<filter::Conditions>,
     /// Do not ask for confirmation.

@@ -4,6 +4,8 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use orbit_actors::internal::matches_pattern;
+use orbit_client::responses::WorkflowSummary;
 use orbit_client::{Backoff, Call, Client};
 use serde::Deserialize;
 use serde_json::json;
@@ -28,11 +30,11 @@ Examples:
 #[derive(Debug, clap::Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Changes {
-    /// Only this workflow; `*` stands for any characters. Repeat it to match any of several.
-    #[arg(long, value_name = "NAME")]
+    /// Only this workflow; `*` stands for any characters. Repeat it, or use commas, to match any of several.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
     workflow: Vec<String>,
-    /// Omit this workflow; `*` stands for any characters. It can be repeated.
-    #[arg(long, value_name = "NAME")]
+    /// Omit this workflow; `*` stands for any characters. Repeat it, or use commas, to omit several.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
     exclude_workflow: Vec<String>,
     /// Only changes to this status. Repeat it, or use commas, to match any of several.
     #[arg(long, value_delimiter = ',')]
@@ -57,6 +59,11 @@ pub(crate) struct Changes {
 }
 
 #[derive(Deserialize)]
+struct Workflows {
+    workflows: Vec<WorkflowSummary>,
+}
+
+#[derive(Deserialize)]
 struct Page {
     changes: Vec<Box<RawValue>>,
     cursor: String,
@@ -73,6 +80,7 @@ impl RemoteCommand for Changes {
         let mut cursor = self.cursor_file.as_deref().map(load_cursor).transpose()?.flatten();
         // The first request does not wait, so that a repeat of it cannot skip changes.
         let mut page: Page = client.send(&self.call(cursor.as_deref(), Duration::ZERO)).await?.read()?;
+        self.warn_of_unknown_workflows(client, output).await;
         let mut reported = String::new();
         loop {
             self.print(&page, output);
@@ -112,6 +120,20 @@ impl Changes {
         Call::read_only_post(["v1", "changes:read"]).json(&body).within(wait + WAIT)
     }
 
+    /// A workflow may be deployed later, so this is no error. Neither is a caller that may not list workflows.
+    async fn warn_of_unknown_workflows(&self, client: &Client, output: &mut Output) {
+        if self.workflow.is_empty() && self.exclude_workflow.is_empty() {
+            return;
+        }
+        let response = client.send(&Call::get(["v1", "workflows"])).await;
+        let Ok(Workflows { workflows }) = response.and_then(|response| response.read()) else { return };
+        for pattern in self.workflow.iter().chain(&self.exclude_workflow) {
+            if !workflows.iter().any(|workflow| matches_pattern(pattern, &workflow.name)) {
+                output.note(format_args!("warning: no workflow matches `{pattern}`"));
+            }
+        }
+    }
+
     /// With `--follow`, this outlasts an outage of the cluster.
     async fn next_page(&self, client: &Client, cursor: &str, output: &mut Output) -> Result<Page, Error> {
         let call = self.call(Some(cursor), if self.follow { WAIT } else { Duration::ZERO });
@@ -138,18 +160,19 @@ impl Changes {
     }
 }
 
-fn file_error(verb: &str, path: &Path, error: &dyn std::fmt::Display) -> Error {
+fn file_error(verb: &str, path: &Path, error: &io::Error) -> Error {
     Error::System(format!("cannot {verb} the cursor file {}: {error}", path.display()))
 }
 
 /// `None` if there is no file. An empty one is an error, because beginning anew could skip changes.
 fn load_cursor(path: &Path) -> Result<Option<String>, Error> {
-    let text = match std::fs::read_to_string(path) {
+    let bytes = match std::fs::read(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        text => text.map_err(|error| file_error("read", path, &error))?,
+        bytes => bytes.map_err(|error| file_error("read", path, &error))?,
     };
-    match text.trim_start_matches('\u{feff}').trim() {
-        "" => Err(file_error("read", path, &"it is empty; delete it to begin anew")),
+    let unusable = |cause| Error::Usage(format!("the cursor file {} {cause}; delete it to begin anew", path.display()));
+    match str::from_utf8(&bytes).map_err(|_| unusable("is not UTF-8"))?.trim_start_matches('\u{feff}').trim() {
+        "" => Err(unusable("is empty")),
         cursor => Ok(Some(cursor.to_owned())),
     }
 }
