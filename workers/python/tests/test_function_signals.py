@@ -8,7 +8,7 @@ from functools import partial
 
 import pytest
 from function_support import REFUND, event
-from orbit_sdk import Done, Failure, Signal, StepFailed
+from orbit_sdk import Done, Failure, Signal, StepFailed, SyncClient
 from orbit_sdk._functions.activation import Activation
 from orbit_sdk._functions.replay import Replay
 
@@ -313,6 +313,84 @@ async def test_redrive_gives_a_loser_its_signal_again(app):
     async with app.serve(code, A, B):
         await event(app.execution, "WorkflowFailed")
     assert await app.redrive(code, A, B) == [0, 1]
+
+
+def signal_before_the_failure(monkeypatch, app, send):
+    """Calls `send` with the execution after the code has failed a block, and before the node gets that entry."""
+    send_update = Activation._send_update
+
+    def delayed(self, replay):
+        if any(entry.action == "fail" for entry in replay.outbox):
+            monkeypatch.setattr(Activation, "_send_update", send_update)
+            with SyncClient(app.address) as client:
+                send(client.execution(app.execution.id))
+        send_update(self, replay)
+
+    monkeypatch.setattr(Activation, "_send_update", delayed)
+
+
+async def fail_beside(ctx, wait, is_fixed=lambda: False):
+    def pay():
+        if not is_fixed():
+            raise Failure("DECLINED", retryable=False)
+
+    listener = asyncio.ensure_future(wait(ctx))
+    await ctx.wait_for_signal("stop", A)
+    await ctx.step("pay", pay)
+    return await listener
+
+
+async def listen(ctx):
+    return await ctx.wait_for_signal("wait", B)
+
+
+LISTENERS = {"wait": WAITS["wait"], "scope": WAITS["scope"], "helper": listen}
+
+
+@pytest.mark.parametrize("wait", LISTENERS)
+async def test_signal_during_a_failure_reaches_the_next_wait(app, either, monkeypatch, caplog, wait):
+    async def code(_, ctx):
+        with suppress(StepFailed):
+            await ctx.scope("block", lambda: fail_beside(ctx, LISTENERS[wait]))
+        return await next_signal(ctx, B)
+
+    await park(app, code)
+    await send(app, a=0)
+    signal_before_the_failure(monkeypatch, app, lambda execution: execution.signal("b", 1))
+    assert await app.resume(code, A, B, worker=either) == 1
+    assert "may be lost" not in caplog.text
+
+
+@pytest.mark.parametrize("wait", LISTENERS)
+async def test_signal_during_a_failure_reaches_the_listener_after_a_redrive(app, monkeypatch, wait):
+    is_fixed = False
+
+    async def code(_, ctx):
+        return await fail_beside(ctx, LISTENERS[wait], lambda: is_fixed)
+
+    await park(app, code)
+    await send(app, a=0)
+    signal_before_the_failure(monkeypatch, app, lambda execution: execution.signal("b", 1))
+    async with app.serve(code, A, B):
+        await event(app.execution, "SignalReturned")
+        await event(app.execution, "WorkflowFailed")
+    is_fixed = True
+    assert await app.redrive(code, A, B) == 1
+
+
+async def test_failure_leaves_a_signal_in_a_race_for_the_redrive(app, monkeypatch):
+    is_fixed = False
+
+    async def code(_, ctx):
+        return (await fail_beside(ctx, WAITS["race"], lambda: is_fixed)).value
+
+    await park(app, code)
+    await send(app, a=0)
+    signal_before_the_failure(monkeypatch, app, lambda execution: execution.signal("b", 1))
+    async with app.serve(code, A, B):
+        await event(app.execution, "WorkflowFailed")
+    is_fixed = True
+    assert await app.redrive(code, A, B) == 1
 
 
 async def read_by_await(task):

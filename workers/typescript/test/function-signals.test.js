@@ -1,15 +1,17 @@
 // A signal that had no effect goes back to the buffer.
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { FunctionHistory } from "../dist/src/functions/history.js";
 import { Failure, signalRef } from "../dist/src/index.js";
 import { Bank, eventOf, eventsOf, sharedNode, sharedWorker } from "./function-support.js";
-import { serve, version } from "./support.js";
+import { orbit, serve, version } from "./support.js";
 
 const node = sharedNode();
 const uses = ["go", "left", "right"].map((name) => signalRef(name));
 const [go, left, right] = uses;
 const SCOPED = ["return", "fail"];
+const FINAL = { retryable: false };
 const codeOf = ({ code }) => code;
 let isFixed = false;
 
@@ -32,6 +34,30 @@ const selects = {
   race: (ctx) => Promise.race([ctx.waitForSignal("left", left), ctx.waitForSignal("right", right)]),
   any: (ctx) => Promise.any([ctx.waitForSignal("left", left), ctx.waitForSignal("right", right)]),
 };
+
+const listeners = {
+  wait: (ctx) => ctx.waitForSignal("wait", left),
+  scope: (ctx) => ctx.scope("inner", () => ctx.waitForSignal("wait", left)),
+  helper: async (ctx) => await ctx.waitForSignal("wait", left),
+  race: (ctx) => ctx.race("first", { wait: () => ctx.waitForSignal("wait", left) }).then(({ value }) => value),
+};
+/** The ids of the executions that have failed, and so got their signal. */
+const failed = new Set();
+
+/** Fails once. The signal arrives after the last result, and before the node gets the entry. */
+async function failBeside(ctx, listener) {
+  const received = listeners[listener](ctx);
+  await ctx.waitForSignal("ready", go);
+  try {
+    await ctx.step("pay", () => failed.has(ctx.executionId) || Promise.reject(new Failure("REFUSED", FINAL)));
+  } catch (error) {
+    const command = ["signal", ctx.executionId, "left", "7", "--address", `http://${node.httpAddress}`];
+    if (!failed.has(ctx.executionId)) execFileSync(orbit, command);
+    failed.add(ctx.executionId);
+    throw error;
+  }
+  return await received;
+}
 
 const { start } = sharedWorker(node, uses, {
   async select({ ctx, input, note }) {
@@ -65,8 +91,13 @@ const { start } = sharedWorker(node, uses, {
     const wait = ctx.waitForSignal("wait", left);
     await Promise.race([wait, ctx.now()]);
     await ctx.waitForSignal("ready", go);
-    await ctx.step("check", () => isFixed || Promise.reject(new Failure("REFUSED", { retryable: false })));
+    await ctx.step("check", () => isFixed || Promise.reject(new Failure("REFUSED", FINAL)));
     return wait;
+  },
+  declines: ({ ctx, input }) => failBeside(ctx, input),
+  async catches({ ctx, input }) {
+    await ctx.scope("block", () => failBeside(ctx, input)).catch(codeOf);
+    return ctx.waitForSignal("next", left, { timeout: "1s" });
   },
   async reminds({ ctx, act }) {
     const wait = ctx.waitForSignal("wait", left);
@@ -127,7 +158,34 @@ test("a redrive continues a loser that gave its signal back at the failure", { t
   assert.equal(await execution.result(), 7);
 });
 
+for (const listener of ["wait", "scope", "helper"]) {
+  test(`a signal during a failure reaches the next wait: ${listener}`, { timeout: 20_000 }, async () => {
+    const execution = await start("catches", listener);
+    await execution.signal("go");
+    assert.equal(await execution.result(), 7);
+  });
+}
+
+for (const listener of Object.keys(listeners)) {
+  test(`a signal during a failure reaches the listener after a redrive: ${listener}`, { timeout: 20_000 }, async () => {
+    const execution = await start("declines", listener);
+    await execution.signal("go");
+    await assert.rejects(execution.result(), { code: "REFUSED" });
+    assert.equal((await eventsOf(execution, "SignalReturned")).length, listener === "race" ? 0 : 1);
+    await execution.redrive();
+    assert.equal(await execution.result(), 7);
+  });
+}
+
 const afterRestart = {
+  fails: (ctx, apply) =>
+    ctx
+      .scope("inner", async () => {
+        void ctx.waitForSignal("wait", left).then(apply);
+        await ctx.waitForSignal("ready", go);
+        throw new Failure("REFUSED");
+      })
+      .catch(codeOf),
   async cancels(ctx) {
     const wait = ctx.waitForSignal("wait", left);
     const outcome = wait.catch(codeOf);
@@ -162,7 +220,11 @@ for (const [name, code] of Object.entries(afterRestart)) {
         });
       const [first, second] = [node.worker(), node.worker({ maxIdleFunctions: 0 })];
       const execution = await node.start(t, first, define(first));
-      await eventOf(execution, "StepAdded", name === "returns" ? "main.inner@1.ready@1" : "main.ready@1");
+      await eventOf(
+        execution,
+        "StepAdded",
+        ["returns", "fails"].includes(name) ? "main.inner@1.ready@1" : "main.ready@1",
+      );
       await execution.stopWorker();
       await execution.signal("go");
       await execution.signal("left", 7);

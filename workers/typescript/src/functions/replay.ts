@@ -467,6 +467,7 @@ export class Replay {
       const entry = toEntry();
       if (!entry || this.failure) return;
       this.signals.onEnd(step);
+      if (entry.action === "fail") this.signals.onFailure(step);
       this.outbox.push(step, entry);
       this.open.leave(step);
     } catch (error) {

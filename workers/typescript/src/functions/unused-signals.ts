@@ -64,6 +64,21 @@ export class UnusedSignals {
     for (const step of [...(block.block?.open ?? [])]) if (step.block) this.onEnd(step);
   }
 
+  /**
+   * Call it before the entry that fails the block. The node returns no signal for that entry, although a wait can take
+   * one until it is applied. A redrive reopens a cancelled wait, but no cancelled block.
+   */
+  onFailure(block: Step): void {
+    for (const step of [...(block.block?.open ?? [])]) {
+      if (step.block) this.onFailure(step);
+      // A keyed signal cannot go back, and the result of a direct step would close its race.
+      const mayReturn = step.spec.kind === "await" && step.spec.key === undefined && block.spec.kind !== "race";
+      if (!mayReturn || step.isStopping || step.isSkipped) continue;
+      if (step.hasResult) this.revoke(step);
+      else this.cancel(step);
+    }
+  }
+
   /** Cancels the losers whose rivals the code now waits for. Call it when the code is blocked. */
   review(): void {
     const { open } = this.replay;

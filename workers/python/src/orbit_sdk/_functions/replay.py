@@ -234,7 +234,7 @@ class Replay:
         """Ends a scope or the function with this entry."""
         if not scope.is_closed:
             scope.has_failed = entry.action == "fail"
-            self.unread.give_back_in(scope, only_waits=scope.has_failed)
+            self.unread.give_back_in(scope, is_failure=scope.has_failed)
             self._close_scope(scope)
             self.emit(entry, scope)
             self.expect_result(scope)
@@ -393,13 +393,17 @@ class Replay:
             if request.key in self.open:
                 self._add(request)
 
+    def is_added(self, request: Request) -> bool:
+        """False for a late step that may yet be skipped."""
+        return request not in self._skippable
+
     def cancel(self, request: Request) -> None:
         self.signals.note_stop(request)
         self.unread.discard(request)
         if request.inner:
             self.unread.give_back_in(request.inner)
         self.forget(request)
-        if request not in self._skippable:
+        if self.is_added(request):
             self.gate.note_cancel(request)
             self.emit_cancel(request)
 

@@ -1,6 +1,7 @@
 """Reports the signals that had no effect, and that the node does not return to the buffer.
 
-That happens in a block that fails, and for a wait that an older node or worker has recorded.
+That happens in a block that fails, unless the wait was cancelled first, and for a wait that an older node or worker
+has recorded.
 """
 
 import logging
@@ -74,7 +75,8 @@ class Signals:
         scope: Scope | None = wait.scope
         while scope and not scope.has_failed:
             scope = scope.parent
-        return scope is None and ("returns_signal" in wait.recorded if wait.recorded else self._node_returns)
+        is_stopped = scope is None or (wait.cancel_entry is not None and "key" not in wait.spec)
+        return is_stopped and ("returns_signal" in wait.recorded if wait.recorded else self._node_returns)
 
 
 def is_competing(wait: Request) -> bool:

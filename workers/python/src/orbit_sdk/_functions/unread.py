@@ -41,15 +41,24 @@ class UnreadResults:
     def discard(self, request: Request) -> None:
         self._requests.get(request.scope, {}).pop(request.key, None)
 
-    def give_back_in(self, scope: Scope, *, only_waits: bool = False) -> None:
-        """Precedes the entry that ends the scope. A redrive after a failure reopens a cancelled wait, but no block."""
-        self._replay.losers.give_back_in(scope)
+    def give_back_in(self, scope: Scope, *, is_failure: bool = False) -> None:
+        """Precedes the entry that ends the scope.
+
+        The node returns no signal for a failure, although a wait can take one until that entry is applied. So the
+        open waits are cancelled too. A redrive reopens a cancelled wait, but no cancelled block.
+        """
+        replay = self._replay
+        replay.losers.give_back_in(scope)
         for request in self.take(scope):
-            if request.kind == "await" or not only_waits:
-                self._replay.emit_cancel(request)
-        for key in scope.open_steps:
-            if inner := self._replay.open[key].inner:
-                self.give_back_in(inner, only_waits=only_waits)
+            if not is_failure:
+                replay.emit_cancel(request)
+            elif request.kind == "await":
+                request.cancel_entry = replay.emit_cancel(request)
+        for request in (replay.open[key] for key in scope.open_steps):
+            if request.inner:
+                self.give_back_in(request.inner, is_failure=is_failure)
+            elif is_failure and _may_take_signal(request) and replay.is_added(request):
+                request.cancel_entry = replay.emit_cancel(request)
 
     def take(self, scope: Scope) -> list[Request]:
         """In history order, because a replay receives results in the order of their requests."""
@@ -68,6 +77,12 @@ class UnreadResults:
         self.discard(request)
         replay.emit_cancel(request)
         return True
+
+
+def _may_take_signal(request: Request) -> bool:
+    """False also for a keyed signal, which cannot go back, and for a direct step of a race, whose result closes it."""
+    is_unkeyed_wait = request.kind == "await" and "key" not in request.spec
+    return is_unkeyed_wait and request.scope.kind != "race" and not request.cancel_entry
 
 
 def _is_unread(request: Request) -> bool:
