@@ -12,6 +12,7 @@ from asyncio.subprocess import PIPE, Process
 from collections import Counter, defaultdict
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
 from pathlib import Path
 from random import Random
 
@@ -26,6 +27,9 @@ from .program import Program
 
 # After this time without any event, the remaining executions count as stuck.
 SILENCE_SECONDS = 60
+SLOTS = 32
+# An old worker suspends a run that no new one accepts within seconds, so beside it the new one must never be full.
+OVERLAP_SLOTS = 1000
 
 
 def run(binary: str, language: Language, cases: Sequence[Case], folder: Path) -> list[Observation]:
@@ -136,7 +140,7 @@ class _Batch:
         await asyncio.gather(*(it.release() for it in executions if it not in overlapping))
         async with self._workers(new, deploys=True):
             await self._wait_for_kill(lambda it: it.has_ended or it in overlapping)
-        async with self._workers(new, lagging):
+        async with self._workers(new, lagging, slots=OVERLAP_SLOTS):
             await asyncio.gather(*(it.release() for it in overlapping))
             await self._wait_until(lambda: all(it.has_ended for it in executions))
         for follower in followers:
@@ -147,10 +151,11 @@ class _Batch:
         return self._language.write_build(self._folder / name, programs)
 
     @asynccontextmanager
-    async def _workers(self, *modules: Path, deploys: bool = False) -> AsyncIterator[None]:
+    async def _workers(self, *modules: Path, deploys: bool = False, slots: int = SLOTS) -> AsyncIterator[None]:
         """Has a worker for each module connect at the same time, and kills them at the end."""
         async with AsyncExitStack() as stack:
-            processes = [await self._spawn(stack, f"worker{n}", it, deploys=deploys) for n, it in enumerate(modules)]
+            spawn = partial(self._spawn, stack, deploys=deploys, slots=slots)
+            processes = [await spawn(f"worker{n}", it) for n, it in enumerate(modules)]
             for process in processes:
                 assert process.stdin
                 process.stdin.write(b"\n")
@@ -158,11 +163,12 @@ class _Batch:
             if any(process.returncode is not None for process in processes):
                 raise self._exit_error()
 
-    async def _spawn(self, stack: AsyncExitStack, id: str, module: Path, *, deploys: bool) -> Process:
+    async def _spawn(self, stack: AsyncExitStack, id: str, module: Path, *, deploys: bool, slots: int) -> Process:
         environment = self._language.environment() | {
             "PROGRAMS_ADDRESS": self._address,
             "PROGRAMS_DEPLOY": "1" if deploys else "",
             "PROGRAMS_LEDGER": str(self._ledger),
+            "PROGRAMS_SLOTS": str(slots),
             "PROGRAMS_WORKER": id,
             # The file has the tasks of a killed worker redelivered at once.
             "PROGRAMS_SESSION": str(self._folder / id),

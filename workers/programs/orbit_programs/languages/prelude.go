@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"log"
 	"os"
+	"strconv"
 	"time"
 
 	"orbit-sdk/orbit"
@@ -48,10 +49,11 @@ type (
 )
 
 var (
-	due     = time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)
-	address = os.Getenv("PROGRAMS_ADDRESS")
-	worker  = orbit.NewWorker(address, orbit.WorkerOptions{
-		Slots: 32, ID: os.Getenv("PROGRAMS_WORKER"), SessionFile: os.Getenv("PROGRAMS_SESSION"),
+	due      = time.Date(2030, 1, 2, 0, 0, 0, 0, time.UTC)
+	address  = os.Getenv("PROGRAMS_ADDRESS")
+	slots, _ = strconv.Atoi(os.Getenv("PROGRAMS_SLOTS"))
+	worker   = orbit.NewWorker(address, orbit.WorkerOptions{
+		Slots: slots, ID: os.Getenv("PROGRAMS_WORKER"), SessionFile: os.Getenv("PROGRAMS_SESSION"),
 	})
 	functions = map[string]orbit.Dependency{}
 

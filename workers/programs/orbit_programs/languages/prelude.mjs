@@ -8,7 +8,8 @@ import { z } from "zod";
 const { env } = process;
 const address = env.PROGRAMS_ADDRESS ?? "127.0.0.1:7401";
 const version = "1.0.0";
-const worker = new Worker(address, { slots: 32, id: env.PROGRAMS_WORKER, sessionFile: env.PROGRAMS_SESSION });
+const slots = Number(env.PROGRAMS_SLOTS ?? 1);
+const worker = new Worker(address, { slots, id: env.PROGRAMS_WORKER, sessionFile: env.PROGRAMS_SESSION });
 const functions = [];
 
 export const DUE = new Date("2030-01-02T00:00:00Z");

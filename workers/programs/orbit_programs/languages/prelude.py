@@ -16,7 +16,10 @@ ADDRESS = os.environ.get("PROGRAMS_ADDRESS", "127.0.0.1:7401")
 DUE = datetime(2030, 1, 2, tzinfo=UTC)
 
 worker = Worker(
-    ADDRESS, slots=32, id=os.environ.get("PROGRAMS_WORKER"), session_file=os.environ.get("PROGRAMS_SESSION")
+    ADDRESS,
+    slots=int(os.environ.get("PROGRAMS_SLOTS", "1")),
+    id=os.environ.get("PROGRAMS_WORKER"),
+    session_file=os.environ.get("PROGRAMS_SESSION"),
 )
 functions: list[Function[Any, int]] = []
 
