@@ -18,6 +18,8 @@ from .observation import Effect, Event, Observation, read_history
 from .program import CHARGES, QUOTES, Form, Statement
 
 RELAY = Path(__file__).with_name("relay.py")
+# On a busy machine, the workers may not load in time. No case has run then.
+STARTS = 10
 COMPENSATE = "compensate:"
 CHARGE = "${(input.value * 31 + 7) % 9973}"
 QUOTE = {"value": CHARGE, "due": "2030-01-02T00:00:00Z"}
@@ -36,7 +38,10 @@ def run(binary: str, language: Language, cases: Sequence[Case], folder: Path) ->
     inputs_file = folder / "inputs.json"
     relay = [sys.executable, "-I", str(RELAY), str(inputs_file), *language.tool_command("test", module)]
     command = [binary, "test", "--verbose", str(file), "--worker", shlex.join(relay)]
-    ended = subprocess.run(command, env=language.environment(), capture_output=True, text=True, check=False)
+    for _ in range(STARTS):
+        ended = subprocess.run(command, env=language.environment(), capture_output=True, text=True, check=False)
+        if ended.stdout or "did not respond within" not in ended.stderr:
+            break
     _, *reports = CASE_LINE.split(ended.stdout)
     if len(reports) != len(cases) or not inputs_file.exists():
         raise RuntimeError(f"orbit test has not run all cases:\n{ended.stdout[-2000:]}{ended.stderr[-4000:]}")
