@@ -1,5 +1,6 @@
 """Runs seeds in batches, and reports each failure with a shrunk program."""
 
+import sys
 import tempfile
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -14,7 +15,8 @@ from .observation import Observation
 from .properties import Kind, Violation, violations
 from .shrinker import shrink
 
-BATCH_SIZES = {Host.SIMULATED: 250, Host.NODE: 100}
+# Each batch starts and warms up its own processes. `orbit test` gives a worker only 30 s to load its programs.
+BATCH_SIZES = {Host.SIMULATED: 250, Host.NODE: 200}
 CONCURRENT_BATCHES = 2
 HOSTS = {Host.SIMULATED: simulated_host.run, Host.NODE: node_host.run}
 
@@ -37,6 +39,9 @@ class Runner:
                     self.counts.update({"programs": 1, "edits": int(bool(case.edit)), seen.status: 1})
                     if found := violations(case, seen):
                         yield self._report(case, found)
+                if self.counts["programs"] < len(seeds):
+                    progress = f"{self.counts['programs']} of {len(seeds)}"
+                    print(f"{self.language.name}, {self.host} host: {progress}", file=sys.stderr, flush=True)
 
     def _run(self, seeds: range) -> list[tuple[Case, Observation]]:
         cases = [generate(seed, self.host) for seed in seeds]

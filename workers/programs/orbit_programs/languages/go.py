@@ -33,7 +33,8 @@ class Go(Language):
         (folder / "go.mod").write_text(requirements + sdk)
         shutil.copy(self.sdk / "go.sum", folder)
         # Optimising the programs and writing their symbols would take most of the time.
-        command = ["go", "build", "-buildvcs=false", "-gcflags=-N -l", "-ldflags=-s -w", "-o", module.stem, "."]
+        flags = ["-buildvcs=false", "-gcflags=-N -l -dwarf=false", "-ldflags=-s -w"]
+        command = ["go", "build", *flags, "-o", module.stem, "."]
         built = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
         if built.returncode:
             raise RuntimeError(f"the programs do not compile:\n{built.stderr[-4000:]}")
