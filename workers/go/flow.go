@@ -180,7 +180,7 @@ func bug(message string) *replay.Fault {
 // encodeValue also guards the scheduler against a panic in a MarshalJSON method.
 func encodeValue(value any) (data []byte, err error) {
 	err = Recover(func() error {
-		data, err = encodeLossless(value)
+		data, err = lossCheck{hasFieldCheck: true}.encode(value)
 		return err
 	})()
 	return data, err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -28,8 +29,27 @@ func Step[In, Out any](f *Flow, name string, body Handler[In, Out], input In, op
 		if s.executionID != "" {
 			return errors.New("orbit.ExecutionID applies only to orbit.Launch")
 		}
-		return s.setBody(f, body.raw, input)
+		return s.setBody(f, body.inline(f.function), input)
 	})
+}
+
+// inline only warns of unexported data in the output, because the step has had its effect by then.
+func (h Handler[In, Out]) inline(fn *function) rawHandler {
+	return func(ctx context.Context, data []byte) ([]byte, error) {
+		var output Out
+		data, err := Handler[In, Out](func(ctx context.Context, input In) (_ Out, err error) {
+			output, err = h(ctx, input)
+			return output, err
+		}).raw(ctx, data)
+		if err != nil || TaskFrom(ctx).deferral.requested.Load() {
+			return data, err
+		}
+		loss := lossCheck{hasFieldCheck: true}.check(output)
+		if loss != nil && fn.isFirstWarning(reflect.TypeOf(output)) {
+			Logger(ctx).Warn("orbit: the function does not get the whole result of a step", "error", loss)
+		}
+		return data, nil
+	}
 }
 
 func (s *settings) setBody(f *Flow, body rawHandler, input any) error {

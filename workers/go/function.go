@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"orbit-sdk/orbit/internal/replay"
@@ -23,6 +24,14 @@ type function struct {
 	stableKeys       bool
 	retainOpenItems  bool
 	isolatedBlocks   bool
+	// warnings has the subjects of the warnings that are logged already.
+	warnings sync.Map
+}
+
+// isFirstWarning keeps a warning about the code from recurring in each execution and replay.
+func (fn *function) isFirstWarning(subject any) bool {
+	_, isKnown := fn.warnings.LoadOrStore(subject, true)
+	return !isKnown
 }
 
 // Function registers a durable function: a workflow that is written as code, and survives the end of its process.
