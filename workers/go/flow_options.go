@@ -25,6 +25,9 @@ type settings struct {
 	function    *function
 	retry       RetryPolicy
 	executionID string
+	// inputType is nil for a step without an input.
+	inputType    reflect.Type
+	compensation *declaration
 	// isCompensation marks the step that Compensate describes.
 	isCompensation bool
 	err            error
@@ -129,7 +132,8 @@ func ExecutionID(id string) Option {
 }
 
 // Compensate reverses an effect or a [Scope] if its block fails or is cancelled. The target must be in [Uses], and
-// its input is a [Compensation]. The options are those of its own step, and [Always].
+// its input is a [Compensation] with the types of the step. If those do not fit, the function is suspended before the
+// step runs. The options are those of its own step, and [Always].
 func Compensate[In, Out any](target Target[In, Out], options ...Option) Option {
 	return Option{"Compensate", and(effectKinds, replay.Scope), func(s *settings) {
 		d := target.declaration
@@ -145,6 +149,7 @@ func Compensate[In, Out any](target Target[In, Out], options ...Option) Option {
 			s.refuse("its compensation cannot have Key, Was, LateRun, LateSkip or Compensate")
 		}
 		s.Spec.Compensate = &own.Spec
+		s.compensation = d
 	}}
 }
 

@@ -65,6 +65,7 @@ func (s *settings) setBody(f *Flow, body rawHandler, input any) error {
 }
 
 func (s *settings) setInput(input any) (err error) {
+	s.inputType = reflect.TypeOf(input)
 	if s.Payload, err = encodeValue(input); err != nil {
 		return fmt.Errorf("its input is not JSON: %w", err)
 	}

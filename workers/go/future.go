@@ -1,8 +1,10 @@
 package orbit
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"reflect"
 
 	"orbit-sdk/orbit/internal/replay"
 )
@@ -42,7 +44,7 @@ func newFuture[T any](
 		if err != nil {
 			return err
 		}
-		return s.err
+		return cmp.Or(s.err, s.checkCompensation(reflect.TypeFor[T]()))
 	})}
 }
 
