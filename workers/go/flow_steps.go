@@ -3,6 +3,7 @@ package orbit
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"reflect"
@@ -29,7 +30,14 @@ func Step[In, Out any](f *Flow, name string, body Handler[In, Out], input In, op
 		if s.executionID != "" {
 			return errors.New("orbit.ExecutionID applies only to orbit.Launch")
 		}
-		return s.setBody(f, body.inline(f.function), input)
+		if err := s.setBody(f, body.inline(f.function), input); err != nil {
+			return err
+		}
+		// The body would fail with INVALID_INPUT, and this bug would then compensate the whole function.
+		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](decode(s.Body.Input, new(In))); ok {
+			return fmt.Errorf("its input does not fit its type: %w", mismatch)
+		}
+		return nil
 	})
 }
 

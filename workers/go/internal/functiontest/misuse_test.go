@@ -3,6 +3,7 @@ package functiontest
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"strings"
 	"sync"
@@ -60,6 +61,10 @@ var mistakes = []mistake{
 	{"lossy result", "no exported fields", func(_ *fixture, f *flow) (int, error) {
 		orbit.Scope(f, "block", func(*flow) (error, error) { return errors.New("lost"), nil }).Get() // lossy result
 		return 0, nil
+	}},
+	{"interface input", "its input does not fit its type", func(_ *fixture, f *flow) (int, error) {
+		body := func(context.Context, fmt.Stringer) (int, error) { return 0, nil }
+		return orbit.Step(f, "ship", body, fmt.Stringer(time.Second)).Get() // interface input
 	}},
 	{"large input", "the limit is", func(_ *fixture, f *flow) (int, error) {
 		f.Publish("text", strings.Repeat("x", 3<<20)) // large input
