@@ -11,7 +11,8 @@ import (
 	"orbit-sdk/orbit/internal/replay"
 )
 
-// Option configures a step. An option that does not apply to the step suspends the function.
+// Option configures a step. An option that does not apply to the step suspends the function. So does a second
+// [Compensate], [Key], [Was], or one of [LateRun] and [LateSkip]. Of any other repeated option, the last counts.
 type Option struct {
 	name string
 	// kinds is empty if the option applies to all steps.
@@ -57,6 +58,13 @@ func (s *settings) apply(options []Option) error {
 
 func (s *settings) refuse(message string) { s.err = cmp.Or(s.err, errors.New(message)) }
 
+// refuseSecond guards an option whose loss would drop a refund, or change which recorded step is meant.
+func (s *settings) refuseSecond(isSet bool, option string) {
+	if isSet {
+		s.refuse("a step takes only one " + option)
+	}
+}
+
 // milliseconds rounds up. A computed duration, such as the time until a deadline, is negative once it is overdue.
 func (s *settings) milliseconds(duration time.Duration) *int64 {
 	ms := max(0, duration.Milliseconds())
@@ -72,21 +80,32 @@ func Key[K ~string | ~int | ~int64 | ~uint64](key K) Option {
 	if reflect.TypeFor[K]().Kind() != reflect.String {
 		text = fmt.Sprintf("%d", any(key))
 	}
-	return Option{"Key", nil, func(s *settings) { s.Key = &text }}
+	return Option{"Key", nil, func(s *settings) {
+		s.refuseSecond(s.Key != nil, "orbit.Key")
+		s.Key = &text
+	}}
 }
 
 // LateRun declares a new step. An execution that has already passed it runs it when it resumes. Before that, the code
 // must continue in a trial in which the step returns its zero value.
-func LateRun() Option { return Option{"LateRun", nil, func(s *settings) { s.Late = replay.LateRun }} }
+func LateRun() Option { return lateOption("LateRun", replay.LateRun) }
 
 // LateSkip declares a new step. An execution that has already passed it gets its zero value instead.
-func LateSkip() Option {
-	return Option{"LateSkip", nil, func(s *settings) { s.Late = replay.LateSkip }}
+func LateSkip() Option { return lateOption("LateSkip", replay.LateSkip) }
+
+func lateOption(name string, late replay.Late) Option {
+	return Option{name, nil, func(s *settings) {
+		s.refuseSecond(s.Late != replay.NotLate, "of orbit.LateRun and orbit.LateSkip")
+		s.Late = late
+	}}
 }
 
 // Was gives the former name of a renamed step, or its own name if only its input has changed.
 func Was(name string) Option {
-	return Option{"Was", nil, func(s *settings) { s.Was = replay.StepID(name) }}
+	return Option{"Was", nil, func(s *settings) {
+		s.refuseSecond(s.Was != "", "orbit.Was")
+		s.Was = replay.StepID(name)
+	}}
 }
 
 // Timeout limits each attempt of a [Step] or a task, or a [Wait].
@@ -136,6 +155,7 @@ func ExecutionID(id string) Option {
 // step runs. The options are those of its own step, and [Always].
 func Compensate[In, Out any](target Target[In, Out], options ...Option) Option {
 	return Option{"Compensate", and(effectKinds, replay.Scope), func(s *settings) {
+		s.refuseSecond(s.compensation != nil, "orbit.Compensate")
 		d := target.declaration
 		if err := s.function.require(d); err != nil {
 			s.refuse(err.Error())
