@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"reflect"
 	"runtime/debug"
 	"time"
 
@@ -144,6 +145,10 @@ func (f *Flow) run(code func() (any, error)) (outcome replay.Outcome) {
 	value, err := code()
 	if err == nil {
 		return replay.Outcome{Value: value}
+	}
+	if v := reflect.ValueOf(err); v.Kind() == reflect.Pointer && v.IsNil() {
+		message := fmt.Sprintf("the code returned a nil %T as its error; return a plain nil", err)
+		return replay.Outcome{Value: value, Err: err, Fault: bug(message)}
 	}
 	if next, ok := errors.AsType[*continuation](err); ok {
 		return replay.Outcome{Value: next.input, Err: err, Continues: true}

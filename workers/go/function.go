@@ -46,7 +46,10 @@ func Function[In, Out any](
 ) Target[In, Out] {
 	fn := &function{declaration: declare[In, Out](replay.Workflow, name, version)}
 	fn.function = fn
-	fn.code = replay.Definition{Name: name, Encode: encodeValue, FailingBody: failingBody}
+	fn.code = replay.Definition{
+		Name: name, Source: cmp.Or(replay.SourceOf(code), replay.SourceLine()),
+		Encode: encodeValue, FailingBody: failingBody,
+	}
 	fn.code.Main = func(r *replay.Replay) replay.Outcome {
 		f := &Flow{replay: r, function: fn}
 		return f.run(func() (any, error) {

@@ -69,6 +69,8 @@ func (x *fixture) Write(data []byte) (int, error) {
 	return x.log.Write(data)
 }
 
+func (x *fixture) logger() *slog.Logger { return slog.New(slog.NewTextHandler(x, nil)) }
+
 func (x *fixture) logged() string {
 	x.mutex.Lock()
 	defer x.mutex.Unlock()
@@ -96,8 +98,7 @@ func (x *fixture) wantEffects(want string) {
 }
 
 func (x *fixture) build(code code, options ...orbit.FunctionOption) (*orbit.Worker, orbit.Dependency) {
-	logger := slog.New(slog.NewTextHandler(x, nil))
-	worker := orbit.NewWorker(node.Address, orbit.WorkerOptions{Logger: logger, Slots: x.slots})
+	worker := orbit.NewWorker(node.Address, orbit.WorkerOptions{Logger: x.logger(), Slots: x.slots})
 	worker.LimitFunctions(x.limits)
 	orbit.Handle(worker, x.name+".undo", "1.0.0",
 		func(ctx context.Context, step orbit.Compensation[string, int]) (int, error) {

@@ -66,7 +66,7 @@ func (r *Replay) onOutcome(co *coroutine, outcome Outcome) {
 	case outcome.IsPanic:
 		// It replaces the report of a deferred call that has used the Flow meanwhile.
 		r.fault = nil
-		r.fail(outcome.Fault)
+		r.fail(outcome.Fault.in(step))
 	case r.Fault() != nil:
 	case outcome.Continues && co != r.root.block.main:
 		r.invalid("the code at %s continues as new inside a block or orbit.Go; only the function itself can",
@@ -75,7 +75,7 @@ func (r *Replay) onOutcome(co *coroutine, outcome Outcome) {
 		r.refuseUnstarted(co, &outcome)
 		co.future.finish(Result{Outcome: &outcome})
 	case outcome.Fault != nil:
-		r.fail(outcome.Fault)
+		r.fail(outcome.Fault.in(step))
 	case outcome.Cause != "":
 		r.end(step, Entry{Action: "fail", Cause: outcome.Cause})
 	case outcome.Failure != nil:
@@ -85,6 +85,12 @@ func (r *Replay) onOutcome(co *coroutine, outcome Outcome) {
 		step.block.outcome = &outcome
 		r.endings.add(step)
 	}
+}
+
+// in names the block whose code has ended with the fault.
+func (f Fault) in(block *Step) *Fault {
+	f.Message = fmt.Sprintf("%s: %s", block, f.Message)
+	return &f
 }
 
 func (r *Replay) endWithFailure(step *Step, outcome *Outcome) {
@@ -130,12 +136,16 @@ func (r *Replay) finishBlock(step *Step) {
 	outcome := step.block.outcome
 	data, err := r.definition.Encode(outcome.Value)
 	problem := r.looseEnd(step)
+	subject, what := step.String(), "result"
+	if outcome.Continues {
+		subject, what = "the ContinueAsNew at "+r.continuation, "input"
+	}
 	switch {
 	case problem != "":
 	case err != nil:
-		problem = fmt.Sprintf("%s: its result is not JSON: %v", step, err)
+		problem = fmt.Sprintf("%s: its %s is not JSON: %v", subject, what, err)
 	case len(data) > r.MaxPayloadBytes:
-		problem = fmt.Sprintf("%s: %s", step, r.tooLarge("result", data))
+		problem = fmt.Sprintf("%s: %s", subject, r.tooLarge(what, data))
 	case step == r.root && r.continuation != "" && !outcome.Continues:
 		problem = fmt.Sprintf("the code at %s does not return the error of ContinueAsNew", r.continuation)
 	}

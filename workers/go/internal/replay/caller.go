@@ -3,6 +3,7 @@ package replay
 import (
 	"fmt"
 	"path"
+	"reflect"
 	"runtime"
 	"strings"
 	"sync"
@@ -65,3 +66,16 @@ func isApplication(function, file string) bool {
 
 // SourceLine returns the innermost line of the application on the caller's stack.
 func SourceLine() string { return inspectCaller().source }
+
+// SourceOf returns the line at which a function begins. It is empty for a method value, whose wrapper has none.
+func SourceOf(function any) string {
+	entry := runtime.FuncForPC(reflect.ValueOf(function).Pointer())
+	if entry == nil {
+		return ""
+	}
+	file, line := entry.FileLine(entry.Entry())
+	if !strings.HasSuffix(file, ".go") {
+		return ""
+	}
+	return fmt.Sprintf("%s:%d", path.Base(file), line)
+}

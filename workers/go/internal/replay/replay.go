@@ -12,6 +12,8 @@ import (
 // Definition is the code of a function.
 type Definition struct {
 	Name string
+	// Source is the line at which the code begins. It stands for the line of a return, which Go does not show.
+	Source string
 	// Retired has the ids of removed steps.
 	Retired    []string
 	HasSignals bool
@@ -106,7 +108,8 @@ func New(definition *Definition, invocation Invocation, records []*Record, optio
 	return &Replay{
 		Invocation: invocation, definition: definition, options: options, records: records,
 		monitor: &monitor{onAbort: options.OnAbort}, yielded: make(chan struct{}),
-		root: &Step{key: invocation.Path}, open: openSteps{byKey: map[string]*Step{}},
+		root: &Step{key: invocation.Path, spec: Spec{Source: definition.Source}},
+		open: openSteps{byKey: map[string]*Step{}},
 	}
 }
 
