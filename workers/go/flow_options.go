@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"time"
@@ -24,6 +25,7 @@ type Option struct {
 type settings struct {
 	*replay.Operation
 	function    *function
+	logger      *slog.Logger
 	retry       RetryPolicy
 	executionID string
 	// inputType is nil for a step without an input.
@@ -33,6 +35,9 @@ type settings struct {
 	isCompensation bool
 	err            error
 }
+
+// maxDuration is the node's limit. Its refusal would have no line.
+const maxDuration = 100 * 366 * 24 * time.Hour
 
 var (
 	handlerKinds = []replay.Kind{replay.Inline, replay.Task}
@@ -67,6 +72,14 @@ func (s *settings) refuseSecond(isSet bool, option string) {
 
 // milliseconds rounds up. A computed duration, such as the time until a deadline, is negative once it is overdue.
 func (s *settings) milliseconds(duration time.Duration) *int64 {
+	if duration > maxDuration {
+		s.refuse("a duration is at most 100 years")
+	}
+	if isUnitless(duration) {
+		if source := replay.SourceLine(); s.function.isFirstWarning(source) {
+			warnIfUnitless(s.logger, s.Name+" at "+source, duration)
+		}
+	}
 	ms := max(0, duration.Milliseconds())
 	if duration > 0 && duration%time.Millisecond > 0 {
 		ms++
@@ -108,7 +121,7 @@ func Was(name string) Option {
 	}}
 }
 
-// Timeout limits each attempt of a [Step] or a task, or a [Wait].
+// Timeout limits each attempt of a [Step] or a task, or a [Wait]. Zero expires at once; for no limit, omit the option.
 func Timeout(d time.Duration) Option {
 	kinds := and(handlerKinds, replay.Await)
 	return Option{"Timeout", kinds, func(s *settings) { s.Spec.TimeoutMs = s.milliseconds(d) }}
@@ -161,7 +174,9 @@ func Compensate[In, Out any](target Target[In, Out], options ...Option) Option {
 			s.refuse(err.Error())
 			return
 		}
-		own := settings{Operation: &replay.Operation{}, function: s.function, isCompensation: true}
+		own := settings{
+			Operation: &replay.Operation{Name: s.Name}, function: s.function, logger: s.logger, isCompensation: true,
+		}
 		own.Spec = replay.Spec{Kind: d.kind, Target: d.name}
 		if err := own.apply(options); err != nil {
 			s.refuse("its compensation: " + err.Error())

@@ -35,7 +35,7 @@ func newFuture[T any](
 	f *Flow, name string, kind replay.Kind, options []Option, describe func(*settings) error,
 ) *Future[T] {
 	return &Future[T]{flow: f, inner: f.replay.Create(name, func(op *replay.Operation) error {
-		s := settings{Operation: op, function: f.function}
+		s := settings{Operation: op, function: f.function, logger: f.replay.Logger()}
 		op.Spec.Kind = kind
 		err := s.apply(options)
 		if err == nil && describe != nil {
