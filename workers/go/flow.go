@@ -24,7 +24,8 @@ type Flow struct {
 	function *function
 }
 
-// ExecutionID returns the id of the execution.
+// ExecutionID returns the id of the execution. A rerun has another id, so it can keep a step whose input or
+// correlation key has the id only if that step has [Was] with its own name.
 func (f *Flow) ExecutionID() string { return f.replay.ExecutionID }
 
 // Run returns the number of the run, which starts at 1.

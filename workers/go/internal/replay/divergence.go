@@ -8,7 +8,7 @@ import (
 const (
 	ifMoved     = "If it has moved, let the old code finish this run."
 	ifUnchanged = "If the code is unchanged, it depends on a clock, a random number, the order of a map or other " +
-		"state outside a step; orbitvet finds most of those."
+		"state outside a step; orbitvet finds most of those. A rerun has another ExecutionID."
 )
 
 func mismatch(step *Step, recorded *Spec) string {

@@ -1,0 +1,32 @@
+package functiontest
+
+import (
+	"testing"
+
+	"orbit-sdk/orbit"
+	"orbit-sdk/orbit/api"
+)
+
+func TestARerunKeepsAStepThatHasTheExecutionIDOnlyWithWas(t *testing.T) {
+	t.Parallel()
+	x, verdict := newFixture(t), orbit.KeyedSignalRef[int]("verdict")
+	build := func(option orbit.Option) code {
+		return func(f *flow, _ int) (int, error) {
+			orbit.Wait(f, "check", verdict, orbit.CorrelationKey(f.ExecutionID()), option).Get()
+			return x.do(f, "ship").Get()
+		}
+	}
+	first := x.launch(build(orbit.Option{}), orbit.Uses(verdict))
+	_, err := node.Client.SignalByKey(t.Context(), x.name, "verdict", first.ID, 1, orbit.SignalByKeyOptions{})
+	check(t, err)
+	first.wantResult(4)
+	response, err := node.Client.Stub().RerunExecution(t.Context(),
+		&api.RerunExecutionRequest{ExecutionId: first.ID, FromStep: "ship"})
+	check(t, err)
+	second := run{t, node.Client.Execution(response.ExecutionId)}
+	second.wantSuspension("FUNCTION_DIVERGED", "A rerun has another ExecutionID")
+	x.release(build(orbit.Was("check")), orbit.Uses(verdict))
+	second.redrive()
+	second.wantRedriven(4)
+	x.wantEffects("ship ship")
+}
