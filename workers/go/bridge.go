@@ -2,6 +2,7 @@ package orbit
 
 import (
 	"context"
+	"slices"
 
 	"orbit-sdk/orbit/internal/bridge"
 )
@@ -11,4 +12,11 @@ func init() {
 	bridge.Decode = decode
 	bridge.SaveBlobs, bridge.LoadBlobs = saveBlobs, loadBlobs
 	bridge.IsDeferred = func(ctx context.Context) bool { return TaskFrom(ctx).deferral.requested.Load() }
+	bridge.FunctionNames = func(worker any) (names []string) {
+		for _, fn := range worker.(*Worker).functions {
+			names = append(names, fn.name)
+		}
+		slices.Sort(names)
+		return slices.Compact(names)
+	}
 }

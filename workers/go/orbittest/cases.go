@@ -9,11 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"orbit-sdk/orbit"
+	"orbit-sdk/orbit/internal/bridge"
 )
 
 // relayFlag turns the test binary into the worker process of `orbit test`. That process only relays the messages to
@@ -57,7 +59,10 @@ func Explore(t testing.TB, worker *orbit.Worker, function, cases string, flags .
 
 func run(t testing.TB, command string, worker *orbit.Worker, function, cases string, flags []string) {
 	t.Helper()
-	if report, err := runOrbit(t, command, worker, function, cases, flags); err != nil {
+	// Orbit would take the worker's only function, whatever its name.
+	if names := bridge.FunctionNames(worker); !slices.Contains(names, function) {
+		t.Errorf("orbit %s: the worker has no function %s, only %q", command, function, names)
+	} else if report, err := runOrbit(t, command, worker, function, cases, flags); err != nil {
 		t.Errorf("orbit %s: %v\n%s", command, err, report)
 	} else {
 		t.Logf("%s", report)

@@ -12,4 +12,6 @@ var (
 	SaveBlobs, LoadBlobs func(ctx context.Context, data []byte) ([]byte, error)
 	// IsDeferred reports whether the handler has deferred its task.
 	IsDeferred func(ctx context.Context) bool
+	// FunctionNames returns the sorted names of the durable functions of an *orbit.Worker.
+	FunctionNames func(worker any) []string
 )

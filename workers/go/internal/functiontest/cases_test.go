@@ -59,3 +59,10 @@ func TestExploreFindsAMissingCompensation(t *testing.T) {
 	orbittest.Explore(failed, worker, x.name, fmt.Sprintf(cases, x.name))
 	contains(t, failed.errors, "main.ship")
 }
+
+func TestCasesOfAnUnknownFunctionFail(t *testing.T) {
+	x, failed := newFixture(t), &recorder{TB: t}
+	worker, _ := x.build(func(*flow, int) (int, error) { return 0, nil })
+	orbittest.RunCases(failed, worker, "misspelt", completes)
+	contains(t, failed.errors, "no function misspelt", x.name)
+}
