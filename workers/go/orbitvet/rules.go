@@ -37,7 +37,14 @@ var forbidden = []struct {
 		regexp.MustCompile(`^(sync\.WaitGroup|golang\.org/x/sync/errgroup\.Group)\.(Go|TryGo)$`),
 		"starts a plain goroutine; use orbit.Go",
 	},
+	{
+		regexp.MustCompile(`^(sync\.WaitGroup|golang\.org/x/sync/errgroup\.Group)\.Wait$`),
+		"blocks a durable function; use orbit.All",
+	},
+	{regexp.MustCompile(`^sync\.Cond\.Wait$`), "blocks a durable function; use Flow.WaitUntil"},
 }
+
+var lockMethods = regexp.MustCompile(`^sync\.((RW)?Mutex|Locker)\.R?Lock$`)
 
 // check reports the faults in the code of a function, and in the helpers that it calls.
 func (c *checker) check(body *ast.BlockStmt) {
@@ -73,9 +80,24 @@ func (c *checker) check(body *ast.BlockStmt) {
 			c.checkDiscarded(node)
 		case *ast.CallExpr:
 			c.checkCall(node, stack[len(stack)-1])
+			c.checkLock(node, body)
 		}
 		return true
 	})
+}
+
+// checkLock accepts a lock in code without a Flow, which waits for no step while it holds the lock.
+func (c *checker) checkLock(call *ast.CallExpr, body *ast.BlockStmt) {
+	if !lockMethods.MatchString(c.callee(call)) {
+		return
+	}
+	for node := range ast.Preorder(body) {
+		if name, ok := node.(*ast.Ident); ok && c.typeName(name) == sdk+".Flow" {
+			c.report(call.Pos(), "a lock that is held during a step blocks other durable code; "+
+				"use a variable, and Flow.WaitUntil")
+			return
+		}
+	}
 }
 
 func (c *checker) checkRange(loop *ast.RangeStmt) {

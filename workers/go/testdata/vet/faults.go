@@ -88,3 +88,19 @@ func register(worker *orbit.Worker) {
 		}).Get()
 	}, orbit.IsolatedBlocks())
 }
+
+func locks(f *orbit.Flow, mutex *sync.RWMutex, group *sync.WaitGroup, condition *sync.Cond) {
+	mutex.Lock() // want Flow.WaitUntil
+	defer mutex.Unlock()
+	f.Now()
+	group.Wait()     // want orbit.All
+	condition.Wait() // want Flow.WaitUntil
+	count(new(sync.Mutex), new(0))
+}
+
+// count holds its lock during no step.
+func count(mutex *sync.Mutex, calls *int) {
+	mutex.Lock()
+	defer mutex.Unlock()
+	*calls++
+}
