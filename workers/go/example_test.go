@@ -122,3 +122,22 @@ func ExampleRepeat() {
 	}, "grow", 100)
 	// Output: 128
 }
+
+func ExampleReceive() {
+	measure := orbit.ReplySignalRef[string, int]("measure")
+	show(func(worker *orbit.Worker) orbit.Dependency {
+		return orbit.Function(worker, "ruler", "1.0.0", func(f *orbit.Flow, _ struct{}) (string, error) {
+			message, err := orbit.Receive(f, "request", measure).Get()
+			if err != nil {
+				return "", err
+			}
+			message.Reply(len(message.Payload)) // Only an int compiles.
+			return "measured " + message.Payload, nil
+		}, orbit.Uses(measure))
+	}, "ruler", nil, func(execution *orbit.Execution) {
+		fmt.Println(measure.SignalAndWait(context.Background(), execution, "hello", orbit.ReplyOptions{}))
+	})
+	// Output:
+	// 5 <nil>
+	// measured hello
+}

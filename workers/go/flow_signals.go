@@ -40,8 +40,8 @@ func decodeSignal[T any](wait *replay.Future, result *replay.Result) (payload T,
 	return payload, nil
 }
 
-// Message is a signal to which the function can reply.
-type Message[T any] struct {
+// Message is a signal to which the function can reply with a value of type R.
+type Message[T, R any] struct {
 	Payload T
 
 	flow *Flow
@@ -50,26 +50,28 @@ type Message[T any] struct {
 }
 
 // Receive is like [Wait], for a signal whose sender awaits a reply, as [Execution.SignalAndWait] does.
+// A [ReplySignal] declares the type of the reply, and a [Signal] allows any.
 // It cannot be a branch of a [Race], so limit it with [Timeout].
-func Receive[T any](f *Flow, name string, signal Signal[T], options ...Option) *Future[Message[T]] {
+func Receive[T, R any](f *Flow, name string, signal Receivable[T, R], options ...Option) *Future[Message[T, R]] {
 	var key *string
-	future := newFuture[Message[T]](f, name, replay.Await, options, func(s *settings) error {
+	future := newFuture[Message[T, R]](f, name, replay.Await, options, func(s *settings) error {
 		if key = s.Key; s.Spec.Key != nil {
 			return errors.New("a keyed signal has no reply; use orbit.Wait")
 		}
 		return signal.describeWait(s)
 	})
 	future.hasReply = true
-	future.convert = func(result *replay.Result) (Message[T], error) {
+	future.convert = func(result *replay.Result) (Message[T, R], error) {
 		payload, err := decodeSignal[T](future.inner, result)
-		return Message[T]{payload, f, result.Step, key}, err
+		return Message[T, R]{payload, f, result.Step, key}, err
 	}
 	return future
 }
 
-// Reply answers the sender, and waits until that is recorded. Reply once, in the block of the wait or in one inside
-// it. The step is named after the wait, as in review_reply. It does nothing if the wait was skipped.
-func (m Message[T]) Reply(value any, options ...Option) {
+// Reply answers the sender, and waits until that is recorded. Reply in the block of the wait or in one inside it.
+// The sender gets only the first reply. The step is named after the wait, as in review_reply. It does nothing if the
+// wait was skipped.
+func (m Message[T, R]) Reply(value R, options ...Option) {
 	if m.flow == nil {
 		return
 	}
@@ -84,7 +86,7 @@ func (m Message[T]) Reply(value any, options ...Option) {
 }
 
 // MarshalJSON always fails, because a message cannot leave its block. Reply there, and pass on the payload.
-func (Message[T]) MarshalJSON() ([]byte, error) {
+func (Message[T, R]) MarshalJSON() ([]byte, error) {
 	return nil, errors.New("a message cannot leave its block; reply there, and pass on its payload")
 }
 

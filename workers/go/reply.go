@@ -97,6 +97,17 @@ func (e *Execution) SignalAndWait(ctx context.Context, name string, value, targe
 	return e.client.blobs.Load(ctx, response.Reply, target)
 }
 
+// SignalAndWait is [Execution.SignalAndWait] with the types of the signal.
+func (s ReplySignal[T, R]) SignalAndWait(
+	ctx context.Context, execution *Execution, payload T, options ReplyOptions,
+) (reply R, err error) {
+	if s.declaration == nil {
+		return reply, errors.New("orbit: the ReplySignal is a zero value; use orbit.ReplySignalRef")
+	}
+	err = execution.SignalAndWait(ctx, s.declaration.name, payload, &reply, options)
+	return reply, err
+}
+
 func (e *Execution) sendAndWait(
 	ctx context.Context, signal *apipb.SignalExecutionRequest,
 ) (*apipb.WaitReplyResponse, error) {

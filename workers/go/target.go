@@ -124,6 +124,26 @@ func KeyedSignalRef[T any](name string) Signal[T] {
 	return signal
 }
 
+// ReplySignal is a signal with a payload of type T, whose sender awaits a reply of type R. Pass it to [Uses] and
+// [Receive]. For [Wait] and [Send], use its Signal.
+type ReplySignal[T, R any] struct{ Signal[T] }
+
+// ReplySignalRef refers to a signal that has a reply. The type of the reply is not part of the function's document.
+func ReplySignalRef[T, R any](name string) ReplySignal[T, R] {
+	return ReplySignal[T, R]{SignalRef[T](name)}
+}
+
+// Receivable is a [ReplySignal], or a [Signal], whose reply has the type any.
+type Receivable[T, R any] interface {
+	describeWait(*settings) error
+	// hasTypes lets the compiler infer T and R.
+	hasTypes(T, R)
+}
+
+func (Signal[T]) hasTypes(T, any) {}
+
+func (ReplySignal[T, R]) hasTypes(T, R) {}
+
 // Sends lets a function send a signal to other executions. Pass it to [Uses].
 func Sends[T any](signal Signal[T]) Dependency {
 	if signal.declaration == nil {
