@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"reflect"
 	"runtime/debug"
 	"time"
 
@@ -23,7 +24,8 @@ type Flow struct {
 	function *function
 }
 
-// ExecutionID returns the id of the execution.
+// ExecutionID returns the id of the execution. A rerun has another id, so it can keep a step whose input or
+// correlation key has the id only if that step has [Was] with its own name.
 func (f *Flow) ExecutionID() string { return f.replay.ExecutionID }
 
 // Run returns the number of the run, which starts at 1.
@@ -145,6 +147,10 @@ func (f *Flow) run(code func() (any, error)) (outcome replay.Outcome) {
 	if err == nil {
 		return replay.Outcome{Value: value}
 	}
+	if v := reflect.ValueOf(err); v.Kind() == reflect.Pointer && v.IsNil() {
+		message := fmt.Sprintf("the code returned a nil %T as its error; return a plain nil", err)
+		return replay.Outcome{Value: value, Err: err, Fault: bug(message)}
+	}
 	if next, ok := errors.AsType[*continuation](err); ok {
 		return replay.Outcome{Value: next.input, Err: err, Continues: true}
 	}
@@ -180,7 +186,7 @@ func bug(message string) *replay.Fault {
 // encodeValue also guards the scheduler against a panic in a MarshalJSON method.
 func encodeValue(value any) (data []byte, err error) {
 	err = Recover(func() error {
-		data, err = encodeLossless(value)
+		data, err = lossCheck{hasFieldCheck: true}.encode(value)
 		return err
 	})()
 	return data, err

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"reflect"
 	"slices"
 	"time"
@@ -11,7 +12,8 @@ import (
 	"orbit-sdk/orbit/internal/replay"
 )
 
-// Option configures a step. An option that does not apply to the step suspends the function.
+// Option configures a step. An option that does not apply to the step suspends the function. So does a second
+// [Compensate], [Key], [Was], or one of [LateRun] and [LateSkip]. Of any other repeated option, the last counts.
 type Option struct {
 	name string
 	// kinds is empty if the option applies to all steps.
@@ -23,12 +25,19 @@ type Option struct {
 type settings struct {
 	*replay.Operation
 	function    *function
+	logger      *slog.Logger
 	retry       RetryPolicy
 	executionID string
+	// inputType is nil for a step without an input.
+	inputType    reflect.Type
+	compensation *declaration
 	// isCompensation marks the step that Compensate describes.
 	isCompensation bool
 	err            error
 }
+
+// maxDuration is the node's limit. Its refusal would have no line.
+const maxDuration = 100 * 366 * 24 * time.Hour
 
 var (
 	handlerKinds = []replay.Kind{replay.Inline, replay.Task}
@@ -54,8 +63,23 @@ func (s *settings) apply(options []Option) error {
 
 func (s *settings) refuse(message string) { s.err = cmp.Or(s.err, errors.New(message)) }
 
+// refuseSecond guards an option whose loss would drop a refund, or change which recorded step is meant.
+func (s *settings) refuseSecond(isSet bool, option string) {
+	if isSet {
+		s.refuse("a step takes only one " + option)
+	}
+}
+
 // milliseconds rounds up. A computed duration, such as the time until a deadline, is negative once it is overdue.
 func (s *settings) milliseconds(duration time.Duration) *int64 {
+	if duration > maxDuration {
+		s.refuse("a duration is at most 100 years")
+	}
+	if isUnitless(duration) {
+		if source := replay.SourceLine(); s.function.isFirstWarning(source) {
+			warnIfUnitless(s.logger, s.Name+" at "+source, duration)
+		}
+	}
 	ms := max(0, duration.Milliseconds())
 	if duration > 0 && duration%time.Millisecond > 0 {
 		ms++
@@ -69,24 +93,35 @@ func Key[K ~string | ~int | ~int64 | ~uint64](key K) Option {
 	if reflect.TypeFor[K]().Kind() != reflect.String {
 		text = fmt.Sprintf("%d", any(key))
 	}
-	return Option{"Key", nil, func(s *settings) { s.Key = &text }}
+	return Option{"Key", nil, func(s *settings) {
+		s.refuseSecond(s.Key != nil, "orbit.Key")
+		s.Key = &text
+	}}
 }
 
 // LateRun declares a new step. An execution that has already passed it runs it when it resumes. Before that, the code
 // must continue in a trial in which the step returns its zero value.
-func LateRun() Option { return Option{"LateRun", nil, func(s *settings) { s.Late = replay.LateRun }} }
+func LateRun() Option { return lateOption("LateRun", replay.LateRun) }
 
 // LateSkip declares a new step. An execution that has already passed it gets its zero value instead.
-func LateSkip() Option {
-	return Option{"LateSkip", nil, func(s *settings) { s.Late = replay.LateSkip }}
+func LateSkip() Option { return lateOption("LateSkip", replay.LateSkip) }
+
+func lateOption(name string, late replay.Late) Option {
+	return Option{name, nil, func(s *settings) {
+		s.refuseSecond(s.Late != replay.NotLate, "of orbit.LateRun and orbit.LateSkip")
+		s.Late = late
+	}}
 }
 
 // Was gives the former name of a renamed step, or its own name if only its input has changed.
 func Was(name string) Option {
-	return Option{"Was", nil, func(s *settings) { s.Was = replay.StepID(name) }}
+	return Option{"Was", nil, func(s *settings) {
+		s.refuseSecond(s.Was != "", "orbit.Was")
+		s.Was = replay.StepID(name)
+	}}
 }
 
-// Timeout limits each attempt of a [Step] or a task, or a [Wait].
+// Timeout limits each attempt of a [Step] or a task, or a [Wait]. Zero expires at once; for no limit, omit the option.
 func Timeout(d time.Duration) Option {
 	kinds := and(handlerKinds, replay.Await)
 	return Option{"Timeout", kinds, func(s *settings) { s.Spec.TimeoutMs = s.milliseconds(d) }}
@@ -129,15 +164,19 @@ func ExecutionID(id string) Option {
 }
 
 // Compensate reverses an effect or a [Scope] if its block fails or is cancelled. The target must be in [Uses], and
-// its input is a [Compensation]. The options are those of its own step, and [Always].
+// its input is a [Compensation] with the types of the step. If those do not fit, the function is suspended before the
+// step runs. The options are those of its own step, and [Always].
 func Compensate[In, Out any](target Target[In, Out], options ...Option) Option {
 	return Option{"Compensate", and(effectKinds, replay.Scope), func(s *settings) {
+		s.refuseSecond(s.compensation != nil, "orbit.Compensate")
 		d := target.declaration
 		if err := s.function.require(d); err != nil {
 			s.refuse(err.Error())
 			return
 		}
-		own := settings{Operation: &replay.Operation{}, function: s.function, isCompensation: true}
+		own := settings{
+			Operation: &replay.Operation{Name: s.Name}, function: s.function, logger: s.logger, isCompensation: true,
+		}
 		own.Spec = replay.Spec{Kind: d.kind, Target: d.name}
 		if err := own.apply(options); err != nil {
 			s.refuse("its compensation: " + err.Error())
@@ -145,6 +184,7 @@ func Compensate[In, Out any](target Target[In, Out], options ...Option) Option {
 			s.refuse("its compensation cannot have Key, Was, LateRun, LateSkip or Compensate")
 		}
 		s.Spec.Compensate = &own.Spec
+		s.compensation = d
 	}}
 }
 

@@ -3,8 +3,10 @@ package orbit
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -28,8 +30,34 @@ func Step[In, Out any](f *Flow, name string, body Handler[In, Out], input In, op
 		if s.executionID != "" {
 			return errors.New("orbit.ExecutionID applies only to orbit.Launch")
 		}
-		return s.setBody(f, body.raw, input)
+		if err := s.setBody(f, body.inline(f.function), input); err != nil {
+			return err
+		}
+		// The body would fail with INVALID_INPUT, and this bug would then compensate the whole function.
+		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](decode(s.Body.Input, new(In))); ok {
+			return fmt.Errorf("its input does not fit its type: %w", mismatch)
+		}
+		return nil
 	})
+}
+
+// inline only warns of unexported data in the output, because the step has had its effect by then.
+func (h Handler[In, Out]) inline(fn *function) rawHandler {
+	return func(ctx context.Context, data []byte) ([]byte, error) {
+		var output Out
+		data, err := Handler[In, Out](func(ctx context.Context, input In) (_ Out, err error) {
+			output, err = h(ctx, input)
+			return output, err
+		}).raw(ctx, data)
+		if err != nil || TaskFrom(ctx).deferral.requested.Load() {
+			return data, err
+		}
+		loss := lossCheck{hasFieldCheck: true}.check(output)
+		if loss != nil && fn.isFirstWarning(reflect.TypeOf(output)) {
+			Logger(ctx).Warn("orbit: the function does not get the whole result of a step", "error", loss)
+		}
+		return data, nil
+	}
 }
 
 func (s *settings) setBody(f *Flow, body rawHandler, input any) error {
@@ -45,6 +73,7 @@ func (s *settings) setBody(f *Flow, body rawHandler, input any) error {
 }
 
 func (s *settings) setInput(input any) (err error) {
+	s.inputType = reflect.TypeOf(input)
 	if s.Payload, err = encodeValue(input); err != nil {
 		return fmt.Errorf("its input is not JSON: %w", err)
 	}

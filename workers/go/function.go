@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"orbit-sdk/orbit/internal/replay"
@@ -23,6 +24,14 @@ type function struct {
 	stableKeys       bool
 	retainOpenItems  bool
 	isolatedBlocks   bool
+	// warnings has the subjects of the warnings that are logged already.
+	warnings sync.Map
+}
+
+// isFirstWarning keeps a warning about the code from recurring in each execution and replay.
+func (fn *function) isFirstWarning(subject any) bool {
+	_, isKnown := fn.warnings.LoadOrStore(subject, true)
+	return !isKnown
 }
 
 // Function registers a durable function: a workflow that is written as code, and survives the end of its process.
@@ -37,7 +46,10 @@ func Function[In, Out any](
 ) Target[In, Out] {
 	fn := &function{declaration: declare[In, Out](replay.Workflow, name, version)}
 	fn.function = fn
-	fn.code = replay.Definition{Name: name, Encode: encodeValue, FailingBody: failingBody}
+	fn.code = replay.Definition{
+		Name: name, Source: cmp.Or(replay.SourceOf(code), replay.SourceLine()),
+		Encode: encodeValue, FailingBody: failingBody,
+	}
 	fn.code.Main = func(r *replay.Replay) replay.Outcome {
 		f := &Flow{replay: r, function: fn}
 		return f.run(func() (any, error) {
