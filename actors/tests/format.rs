@@ -1,11 +1,13 @@
 //! Mixed cluster formats (admission, upgrade and rollback), and changes of a node's address or name.
 
+use std::time::Duration;
+
 use orbit_actors::api::{BatchAction, ListExecutions, StartBatch};
 use orbit_actors::engine::membership;
 use orbit_actors::engine::{FormatUpgrade, UpgradeMode};
 use orbit_actors::error::Code;
 use orbit_actors::format::{NEWEST, knows};
-use orbit_actors::internal::BatchRequest;
+use orbit_actors::internal::{BatchRequest, ChangeFilter, FeedStart};
 use orbit_raft::network::GrpcTransport;
 use orbit_raft::{PeerAddress, SupportedFormats};
 use uuid::Uuid;
@@ -229,5 +231,44 @@ async fn batch_options_are_stored_only_after_the_upgrade_from_format_3() {
     for request in requests {
         eventually("the batch", async || cluster.node(1).submit_batch(request.clone()).await.ok()).await;
     }
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn change_feed_and_business_state_begin_with_the_upgrade_from_format_5() {
+    let mut before = settings(3);
+    before.knows = SupportedFormats { version: "0.9.0".to_owned(), format: 5, ..knows() };
+    let mut cluster = Cluster::start(3, before).await;
+    for number in 1..=3 {
+        restart(&mut cluster, number, knows()).await;
+    }
+    let node = cluster.node(1);
+    for field in ["expected_failures: [DECLINED]", "attributes: {stage: {type: string, mutable: true}}"] {
+        let error = node.deploy(&format!("{field}{DOCUMENT}"), Format::Yaml).await.unwrap_err();
+        assert_eq!(error.code, Code::ClusterFormat, "{error}");
+    }
+    assert_eq!(node.change_cursor(FeedStart::Oldest).await.unwrap_err().code, Code::ClusterFormat);
+    deploy(node, DOCUMENT).await;
+    assert!(begin(node, start("waits", "before", "{}")).await);
+
+    await_formats(&cluster, [NEWEST; 3]).await;
+    node.upgrade_format(UpgradeMode::Do).await.unwrap();
+    for number in 1..=3 {
+        eventually("the feed", async || cluster.node(number).change_cursor(FeedStart::Now).await.ok()).await;
+    }
+    let cursor = node.change_cursor(FeedStart::Oldest).await.unwrap();
+    let filter = ChangeFilter { scope: vec!["*".to_owned()], ..ChangeFilter::default() };
+    let wait = Duration::from_secs(30);
+    let (page, _) = tokio::join!(
+        node.read_changes(&cursor, &filter, 10, wait),
+        begin(cluster.node(2), start("waits", "after", "{}"))
+    );
+    assert_eq!(Vec::from_iter(page.unwrap().changes.into_iter().map(|change| change.execution_id)), ["after"]);
+
+    // A node that is cut off must send its readers elsewhere.
+    cluster.stop(2).await;
+    cluster.stop(3).await;
+    let read = async || cluster.node(1).read_changes(&cursor, &filter, 10, Duration::ZERO).await.err();
+    assert_eq!(eventually("the loss of all shards", read).await.code, Code::NoLeader);
     cluster.end().await;
 }

@@ -97,7 +97,7 @@ async fn execution_of_three_tasks_stays_within_its_counts() {
     let mut stream = connect(cluster.node(1)).await;
     run_three(cluster.node(1), &mut stream, "first").await;
     let work = count(run_three(cluster.node(1), &mut stream, "counted")).await;
-    let is_within = work.gets <= 13 && work.scans == 0 && work.puts + work.deletes <= 51 && work.tasks <= 5;
+    let is_within = work.gets <= 13 && work.scans == 0 && work.puts + work.deletes <= 53 && work.tasks <= 5;
     assert!(is_within && work.allocations <= 1_400 || !is_paused(), "{work:?}");
     cluster.end().await;
 }

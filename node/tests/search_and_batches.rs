@@ -84,7 +84,9 @@ async fn executions_are_found_by_their_attributes() {
     let first = get(&node, "/v1/executions?attr.who=ann&limit=2").await;
     let cursor = first["next_cursor"].as_str().unwrap();
     let second = get(&node, &format!("/v1/executions?attr.who=ann&limit=2&cursor={cursor}")).await;
-    assert_eq!([ids(&first), ids(&second)].concat(), ["a2", "a1", "a0"]);
+    // Executions of one millisecond are ordered by id, so the order of the starts does not decide that of the list.
+    let all = ids(&get(&node, "/v1/executions?attr.who=ann").await);
+    assert_eq!((all.len(), [ids(&first), ids(&second)].concat()), (3, all));
     let other = node.ask(Ask::new("GET", &format!("/v1/executions?attr.who=bob&cursor={cursor}"))).await;
     assert_eq!((other.status, other.code().as_str()), (400, "INVALID_REQUEST"));
 

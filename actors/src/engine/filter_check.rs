@@ -99,7 +99,8 @@ impl EngineCore {
         let mut versions = Vec::new();
         for name in self.selectable_workflows(query).await?.iter().filter(|name| query.accepts_workflow(name)) {
             let names = self.router()?.definitions.version_names(name)?;
-            let wanted = names.into_iter().filter(|version| query.filter.version.as_ref().is_none_or(|it| it == version));
+            let wanted =
+                names.into_iter().filter(|version| query.filter.version.as_ref().is_none_or(|it| it == version));
             versions.extend(wanted.map(|version| (name.clone(), version)));
         }
         Ok(versions)

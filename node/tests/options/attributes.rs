@@ -84,6 +84,7 @@ async fn lists_counts_and_batches_match_any_value_of_a_list() {
         shop.assign(workflow, id, json!(to));
     }
     assert_eq!(shop.ids("attr.assignee.in=%5B%22Lee,+Ana%22,%22bo%22%5D"), ["1", "3"]);
+    assert_eq!(shop.ids("attr_in=owner:%5B1,4%5D"), ["1", "4"]);
     assert_eq!(shop.ids("workflows=a,b"), ["1", "2"]);
     assert_eq!([shop.ids("attr.*=Lee"), shop.ids("attr.*=4")], [["2"], ["4"]]);
     let count = "list --count --workflow a --workflow c --attr assignee=bo --attr assignee=Lee";

@@ -108,7 +108,9 @@ impl Command for UpdateFunction<'_> {
             FunctionEntry::Park(cursor) => (update.function, update.park(*cursor)),
             FunctionEntry::Restart => (update.function, Ok(Some(update.restart()))),
         };
-        let invalid = |reason| Some(update.suspend("FUNCTION_INVALID", format!("{subject:.1000}: {reason}")));
+        let invalid = |reason| {
+            Some(update.suspend("FUNCTION_INVALID", format!("{subject:.1000}: {reason}{}", source_of(&entry))))
+        };
         let discards = match (&entry, &event) {
             (FunctionEntry::Cancel(step), Ok(None)) => update.revoke(step),
             (FunctionEntry::Return(scope, _), Ok(Some(_))) => update.discard_unseen_in(scope),
@@ -329,6 +331,13 @@ impl<'a> Update<'a> {
         let error = TaskError::permanent(code, message);
         StepAttemptFailed { step: self.activation.clone(), attempt: self.attempt, error, unknown: false }.into()
     }
+}
+
+/// The end of a message that names the line of the code, if the entry has it.
+fn source_of(entry: &FunctionEntry) -> String {
+    let FunctionEntry::Add(added) = entry else { return String::new() };
+    let spec = serde_json::from_str::<StepSpec>(added.spec.as_str()).ok().filter(|spec| !spec.source.is_empty());
+    spec.map(|spec| format!(" (at {:.512})", spec.source)).unwrap_or_default()
 }
 
 fn cancelled() -> TaskError {

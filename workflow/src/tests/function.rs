@@ -144,6 +144,7 @@ fn invalid_entry_suspends_the_function_without_compensating() {
         (adding("main.b@1", r#"{"kind":"await","target":"go","key":"k"}"#, "1"), "uses.keyed_signals"),
         (adding("main.b@1", r#"{"kind":"sleep","ms":1,"retry":{}}"#, "1"), "no `retry`"),
         (adding("main.b@1", r#"{"kind":"inline","timeout":1}"#, "1"), "unknown field"),
+        (adding("main.b@1", r#"{"kind":"attributes","source":"f.go:7"}"#, r#"{"a":1}"#), "`mutable: true` (at f.go:7)"),
         (adding("main.B@1", TASK, "1"), "key must end"),
         (adding("other.b@1", TASK, "1"), "outside"),
         (adding("main.s@1.b@1", TASK, "1"), "no step main.s@1"),

@@ -26,7 +26,7 @@ const FINISHED_SINCE: &str = "$finished_since";
 const FINISHED_UNTIL: &str = "$finished_until";
 
 /// The keys of a filter over HTTP.
-const NAMES: [&str; 25] = [
+const NAMES: [&str; 26] = [
     "status",
     "statuses",
     "workflow",
@@ -52,6 +52,7 @@ const NAMES: [&str; 25] = [
     "compare",
     "partial",
     "workflows",
+    "attr_in",
 ];
 
 /// The filter of an HTTP request, with its values still as text.
@@ -299,7 +300,7 @@ impl<'de> Visitor<'de> for Reader {
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Filter, A::Error> {
         let (mut filter, mut seen) = (Filter::default(), BTreeSet::new());
         while let Some(name) = members.next_key::<String>()? {
-            if !matches!(name.as_str(), "attr" | "compare") && !seen.insert(name.clone()) {
+            if !matches!(name.as_str(), "attr" | "attr_in" | "compare") && !seen.insert(name.clone()) {
                 return Err(de::Error::custom(format_args!("duplicate field `{name}`")));
             }
             let mut optional = || members.next_value::<Option<Scalar>>().map(|value| value.map(|Scalar(text)| text));
@@ -329,9 +330,10 @@ impl<'de> Visitor<'de> for Reader {
                 "partial" => filter.partial = optional()?,
                 "cursor" => filter.cursor = optional()?,
                 "limit" => filter.limit = members.next_value()?,
-                "attr" | "compare" => {
+                "attr" | "attr_in" | "compare" => {
+                    let suffix = if name == "attr_in" { ".in" } else { "" };
                     for (name, value) in members.next_value::<Option<Pairs>>()?.into_iter().flat_map(|pairs| pairs.0) {
-                        filter.add_attribute(&name, value)?;
+                        filter.add_attribute(&(name + suffix), value)?;
                     }
                 }
                 other => {
@@ -373,7 +375,7 @@ fn list_text(list: serde_json::Value) -> String {
     if let serde_json::Value::String(text) = list { text } else { list.to_string() }
 }
 
-/// The value of `attr` or `compare`: `NAME:VALUE`, or a list of those.
+/// The value of `attr`, `attr_in` or `compare`: `NAME:VALUE`, or a list of those.
 struct Pairs(Vec<(String, String)>);
 
 impl<'de> Deserialize<'de> for Pairs {

@@ -35,11 +35,13 @@ pub(super) fn check(outline: &Outline<'_>, report: &mut Report) {
 /// Notes each update that is written after some work, but depends on nothing and so does not wait for it.
 pub(super) fn check_order(outline: &Outline<'_>, graph: &Graph, report: &mut Report) {
     for block in &outline.blocks {
-        let is_instant = |index: &&usize| matches!(outline.steps[**index].kind, Some(Kind::SetAttributes | Kind::Compute));
+        let is_instant =
+            |index: &&usize| matches!(outline.steps[**index].kind, Some(Kind::SetAttributes | Kind::Compute));
         for &index in block.steps.iter().skip_while(is_instant) {
             let step = &outline.steps[index];
             if step.kind == Some(Kind::SetAttributes) && graph.depends_on[index].is_empty() {
-                let message = format!("`{}` depends on no step, so it sets its attributes at once; add `after`", step.id);
+                let message =
+                    format!("`{}` depends on no step, so it sets its attributes at once; add `after`", step.id);
                 report.note(step.node.place, &step.path, message);
             }
         }

@@ -121,3 +121,14 @@ fn signal_that_a_stopped_block_has_collected_is_an_item_only_if_it_began_work() 
         assert_eq!(dropped.count(), items, "{spec} {has_begun_work}");
     }
 }
+
+#[test]
+fn update_of_attributes_uses_the_signal_before_it() {
+    let mut run = started(&format!("attributes: {{stage: {{type: string, mutable: true}}}}{MAIN}"));
+    run.dispatch("main.@1");
+    run.add("main.s@1", SCOPE).wait("main.s@1.w@1").signal("go", "1");
+    run.update(adding("main.s@1.set@1", r#"{"kind":"attributes"}"#, r#"{"stage":"a"}"#));
+    let update = run.history.iter().find_map(|recorded| crate::attributes::attribute_update(&recorded.event));
+    assert_eq!(update, Some(&json(r#"{"stage":"a"}"#)));
+    assert_eq!(run.update_after(0, FunctionEntry::Cancel("main.s@1".into())).buffer(), [""; 0]);
+}

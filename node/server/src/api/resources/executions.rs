@@ -115,6 +115,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         "partial",
         "finished_until",
         "of_workflows",
+        "attr_in",
     ];
     let list = &[
         "status",
@@ -140,6 +141,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
         "partial",
         "finished_until",
         "of_workflows",
+        "attr_in",
     ];
     registry
         .add_http(&START, start_http)
