@@ -2,6 +2,7 @@
 //
 // It sends nothing. An error stops only the code that threw it.
 import { blocksAround, callOf, EFFECTS, namePath, type RecordedEffect, UnverifiedEffects } from "./finished-blocks.js";
+import { isPrompt, PROMPT_SEQ } from "./inserted-steps.js";
 import { BLOCKS, isOwnStep, nameOf, specOf } from "./journal.js";
 import { iterationOf, parentOf } from "./protocol.js";
 import type { Reentry } from "./reentry.js";
@@ -24,6 +25,8 @@ export class BlockTrial {
   readonly #unrecorded = new Map<string, Map<string, number>>();
   /** The undeclared new steps for which a succeeded block has waited, by block. */
   readonly #passed = new Map<string, Step[]>();
+  /** For each name path of late steps, `seen` and the turn of its last request. */
+  readonly #prompt = new Map<string, { seen: number; turn: number }>();
   #turnsLeft: number;
 
   constructor(
@@ -100,7 +103,7 @@ export class BlockTrial {
     if (this.reentry.enters(key)) this.#entered.add(key);
     if (step.hasResult || step.isPast || iterationOf(key) || step.lateRoot !== step) return;
     step.isSkipped = true;
-    this.replay.receive({ step: key, seq: Infinity });
+    this.replay.receive({ step: key, seq: isPrompt(step) && this.#mayBePrompt(step) ? PROMPT_SEQ : Infinity });
   }
 
   /** A step that the code merely leaves open is missing without a change, as after a rerun. It gets no result. */
@@ -112,6 +115,13 @@ export class BlockTrial {
       .set(block.step, this.#passed.get(block.step) ?? [])
       .get(block.step)!
       .push(step);
+  }
+
+  /** False in a loop of only late steps, which would keep every recorded result from its turn. */
+  #mayBePrompt({ key, turn }: Step): boolean {
+    const [last, { seen }] = [this.#prompt.get(namePath(key)), this.replay.signals];
+    this.#prompt.set(namePath(key), { seen, turn });
+    return last?.seen !== seen || last.turn === turn;
   }
 
   #countMissing(key: string, change: number): void {

@@ -76,7 +76,8 @@ export class Outbox {
 
   /** The late steps and blocks that the code waits for, and that may continue. */
   awaitedLateRoots(): Step[] {
-    return [...this.replay.open.late].filter((step) => this.#mayRunLate(step)).map((step) => step.lateRoot!);
+    const inserted = this.replay.inserted.awaited();
+    return [...this.replay.open.late].filter((step) => this.#mayRunLate(step, inserted)).map((step) => step.lateRoot!);
   }
 
   /** The code is blocked before the end of the journal. Only a late step can explain that. */
@@ -87,10 +88,11 @@ export class Outbox {
       return replay.diverged(omission(replay.journal.firstMissing(added?.lateRoot?.key), added));
     }
     if (replay.options.isTrial) return;
-    const late = this.#withheld.filter(({ step }) => this.#mayRunLate(step));
+    const inserted = replay.inserted.awaited();
+    const late = this.#withheld.filter(({ step }) => this.#mayRunLate(step, inserted));
     const roots = late.filter(({ entry }) => entry.action === "add").map(({ step }) => step.lateRoot!);
     if (trials?.begin(roots.filter((root) => !root.maySkip))) return;
-    this.#withheld = this.#withheld.filter(({ step }) => !this.#mayRunLate(step));
+    this.#withheld = this.#withheld.filter(({ step }) => !this.#mayRunLate(step, inserted));
     for (const { entry, step } of late) {
       step.isSkipped ||= step.parent!.isSkipped || step.parent!.parent?.isSkipped === true;
       if (step.isSkipped) continue;
@@ -117,7 +119,8 @@ export class Outbox {
   }
 
   /** A late block must first replay its own steps, or a renamed one would run again. */
-  #mayRunLate({ lateRoot }: Step): boolean {
+  #mayRunLate({ lateRoot }: Step, inserted?: Set<string>): boolean {
+    if (inserted && !lateRoot?.chain().some(({ key }) => inserted.has(key))) return false;
     return !!lateRoot && this.replay.journal.isReplayedBelow(lateRoot.key);
   }
 }

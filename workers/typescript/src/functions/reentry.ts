@@ -1,6 +1,7 @@
 // Lets a replay run the code of finished blocks against their recorded steps.
 import type { BlockTrial } from "./block-trial.js";
 import { blocksAround } from "./finished-blocks.js";
+import { isPrompt, PROMPT_SEQ } from "./inserted-steps.js";
 import { BLOCKS, specOf } from "./journal.js";
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
 import type { Step } from "./step.js";
@@ -62,10 +63,11 @@ export class Reentry {
 
   /**
    * The result of a step that a finished block has not recorded. It follows the results in its block, so that it wins
-   * no race, and precedes what stopped the block.
+   * no race, and precedes what stopped the block. A late step has its result at once.
    */
-  nullResult(step: string): StepRecord {
-    return { step, seq: (this.#lastResults.get(parentOf(step)) ?? 0) + 0.5 };
+  nullResult(step: Step): StepRecord {
+    if (step.lateRoot === step && isPrompt(step)) return { step: step.key, seq: PROMPT_SEQ };
+    return { step: step.key, seq: (this.#lastResults.get(parentOf(step.key)) ?? 0) + 0.5 };
   }
 }
 

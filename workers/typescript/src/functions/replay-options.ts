@@ -2,6 +2,7 @@ import type { Failover } from "../failover.js";
 import type { Logger } from "../options.js";
 import type { BlockTrial } from "./block-trial.js";
 import type { Reentry } from "./reentry.js";
+import type { Step } from "./step.js";
 
 export interface ReplayOptions {
   logger: Logger;
@@ -19,6 +20,8 @@ export interface ReplayOptions {
   /** A test compares two runs of each case, so both get the same generated defaults. */
   generatedValues?: Map<string, string>;
   isTrial?: boolean;
+  /** In a trial: true if the run has passed this late step. */
+  hasPassed?: (step: Step) => boolean;
   /** The finished blocks to enter. Without it, a trial decides that. */
   reentry?: Reentry;
   /** The trial of finished blocks that this replay belongs to. */

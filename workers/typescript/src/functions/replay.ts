@@ -17,6 +17,7 @@ import { decode } from "./decoding.js";
 import type { FunctionDefinition } from "./definition.js";
 import { mismatch, omittedEffect, passedStep } from "./divergence.js";
 import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, UnverifiedEffects } from "./finished-blocks.js";
+import { InsertedSteps, isPrompt } from "./inserted-steps.js";
 import { BLOCKS, Journal, specOf } from "./journal.js";
 import { Listeners } from "./listeners.js";
 import { isInFinally, Lookahead } from "./lookahead.js";
@@ -59,6 +60,7 @@ export class Replay {
   readonly signals = new UnusedSignals(this);
   readonly listeners = new Listeners(this);
   readonly losers = new Losers(this);
+  readonly inserted = new InsertedSteps(this);
   readonly carryOver: CarryOver;
   readonly journal: Journal;
   readonly root: Step;
@@ -118,7 +120,7 @@ export class Replay {
     const { retiredWaits } = this.journal;
     const harmless = blocksWithoutWaits(retiredWaits.size > 0 ? inner : []);
     for (const key of retiredWaits.keys()) if (harmless.has(namePath(key))) retiredWaits.delete(key);
-    this.#trials = new Trials(required, (all) => createTrial(all, { reentry: this.#reentry }));
+    this.#trials = new Trials(required, (all, hasPassed) => createTrial(all, { reentry: this.#reentry, hasPassed }));
     // A test passes no steps of finished blocks.
     const isComplete = !isSampled && !options.sendsInlineInputs;
     if (options.reentry || (inner.length === 0 && !(isComplete && mayHideOuterWrites(records)))) return;
@@ -137,7 +139,8 @@ export class Replay {
   get hasTurn(): boolean {
     if (this.needsFullJournal || this.failure) return false;
     if (this.lookahead?.current ?? this.carryOver.trial) return true;
-    return !this.hasEnded && (this.turn === 0 || this.#results.size > 0 || !!this.#trials?.current);
+    if (this.hasEnded) return false;
+    return this.turn === 0 || !!this.#trials?.current || !!this.#results.due(this.inserted.awaited());
   }
 
   /** The caller must call `endTurn` when the microtask queue is empty. */
@@ -151,18 +154,20 @@ export class Replay {
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
     if (this.turn++ === 0) return this.enter(this.root, () => this.#main());
-    const result = this.#results.pop();
+    const inserted = this.inserted.awaited();
+    const result = this.#results.take(inserted);
     if (!result) return;
     const step = this.open.get(result.step);
     // A cancel has taken it back.
     if (step && step.result !== result) return;
+    if (step) this.inserted.delete(step);
     if (step && (step.isWithheld = this.listeners.withholds(step, result))) return;
     this.lookahead?.onResult(result);
     if (!step) return;
     this.open.delete(step);
     if (step.lateRoot === step && !step.isSkipped) this.#trials?.results.set(step.key, result);
     this.options.blockTrial?.onDelivery(step);
-    this.signals.onDelivery(step, result);
+    this.signals.onDelivery(step, result, { isInserted: !!inserted });
     this.looseEnds.onDelivery(step, result);
     this.listeners.onDelivery(step, result);
     this.carryOver.onDelivery(step, result);
@@ -183,6 +188,8 @@ export class Replay {
     if (bug) this.onBug(bug);
     const duplication = this.#trials?.endTurn();
     if (duplication) this.diverged(duplication);
+    const trials = this.#trials;
+    if (!trials?.current) this.inserted.decide(trials ? (step) => trials.hasPassed(step) : (this.options.hasPassed ?? isPrompt));
     const block = this.journal.openRetiredBlock;
     if (block) this.diverged(`the retired step ${block} is still open; keep its code until it ends`);
     if (this.failure || this.hasTurn) return;
@@ -261,6 +268,7 @@ export class Replay {
     step.isLongSleep = ms !== undefined && ms - (kind === "sleep" ? 0 : Date.now()) > this.options.parkAfterMs;
     // A step in a new block cannot start before that block.
     if (options.late !== undefined && !parent.isNew) step.lateRoot = step;
+    if (recorded || !this.options.blockTrial) this.inserted.onRequest(step, recorded);
     this.signals.onRequest(step);
     this.looseEnds.onRequest(step);
     this.losers.onRequest();
@@ -428,7 +436,7 @@ export class Replay {
       this.#results.push(record);
     } else if (this.#reentry?.givesNull(step, this.options.blockTrial) && this.#nullsLeft-- > 0) {
       step.isSkipped = true;
-      this.receive(this.#reentry.nullResult(step.key));
+      this.receive(this.#reentry.nullResult(step));
     }
     this.options.blockTrial?.onRequest(step);
     return step;

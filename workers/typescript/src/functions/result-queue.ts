@@ -1,3 +1,4 @@
+import { blocksAround } from "./finished-blocks.js";
 import type { StepRecord } from "./protocol.js";
 
 /** Undelivered results, lowest `seq` first. It is a binary heap, because code can request steps in any order. */
@@ -18,6 +19,23 @@ export class ResultQueue {
       index = parent;
     }
     heap[index] = result;
+  }
+
+  /** The oldest result. The `inserted` steps hold back the others, unless a block around them has ended. */
+  due(inserted?: Set<string>): StepRecord | undefined {
+    if (!inserted) return this.#heap[0];
+    const own = this.#heap.filter(({ step }) => [step, ...blocksAround(step)].some((key) => inserted.has(key)));
+    if (own.length > 0) return own.reduce((first, next) => (next.seq < first.seq ? next : first));
+    const blocks = new Set([...inserted].flatMap(blocksAround));
+    return this.#heap.some(({ step }) => blocks.has(step)) ? this.#heap[0] : undefined;
+  }
+
+  /** Removes the result that is due. */
+  take(inserted?: Set<string>): StepRecord | undefined {
+    const due = this.due(inserted);
+    if (due === this.#heap[0]) return this.pop();
+    if (due) for (const other of this.#heap.splice(0)) if (other !== due) this.push(other);
+    return due;
   }
 
   pop(): StepRecord | undefined {

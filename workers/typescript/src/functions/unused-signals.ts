@@ -43,11 +43,12 @@ export class UnusedSignals {
     }
   }
 
-  onDelivery(step: Step, { seq, error, isRevocable }: StepRecord): void {
+  onDelivery(step: Step, { seq, error, isRevocable }: StepRecord, { isInserted }: { isInserted: boolean }): void {
     const { kind, target } = step.spec;
     // A late step is delivered before older results, which the code may still leave behind.
-    const isEarly = step.lateRoot && (step.isSkipped || !(kind === "await" || BLOCKS.includes(kind)));
-    if (Number.isInteger(seq) && !(isEarly && !this.replay.journal.isReplayed)) this.seen = Math.max(this.seen, seq);
+    const isEarly = isInserted || (step.lateRoot && !this.replay.journal.isReplayed);
+    const mayHoldSignal = !step.isSkipped && (kind === "await" || BLOCKS.includes(kind));
+    if (Number.isInteger(seq) && (mayHoldSignal || !isEarly)) this.seen = Math.max(this.seen, seq);
     step.isDelivered = true;
     step.updateIgnored();
     if (kind !== "await" || !step.isLoser) return;
@@ -59,7 +60,9 @@ export class UnusedSignals {
   /** Call it before the entry that ends or cancels the block. */
   onEnd(block: Step): void {
     for (const step of [...(block.block?.ignored ?? [])]) if (step.isDelivered) this.revoke(step);
-    for (const step of [...(block.block?.open ?? [])]) if (step.isWithheld) this.revoke(step);
+    // An inserted wait can have moved `seen` past a result that is still queued.
+    const isUnseen = ({ isWithheld, result }: Step): boolean => isWithheld || (!!result && result.seq < this.seen);
+    for (const step of [...(block.block?.open ?? [])]) if (isUnseen(step)) this.revoke(step);
     this.replay.losers.onEnd(block);
     for (const step of [...(block.block?.open ?? [])]) if (step.block) this.onEnd(step);
   }

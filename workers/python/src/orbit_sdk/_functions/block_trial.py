@@ -14,8 +14,9 @@ from . import background
 from .definition import Function
 from .finished_blocks import Call, KnownBlocks, RecordedEffect, UnverifiedEffects, call_of, has_changed
 from .journal import EFFECTS
+from .late import is_prompt
 from .loop import Scope
-from .names import blocks_around, is_internal, name_of
+from .names import blocks_around, is_internal, name_of, name_path
 from .replay import Replay
 from .step import Request
 from .trials import BASE_ROUNDS, ROUNDS_PER_STEP
@@ -55,6 +56,8 @@ class BlockTrial(Replay):
         self._unrecorded: dict[str, Counter[Call]] = {}
         # For a block that has succeeded, the undeclared new steps that its code has waited for.
         self._added: dict[str, list[Request]] = {}
+        # For each name path of late steps, `seen` and the turn of its last request.
+        self._prompt: dict[str, tuple[int, int]] = {}
 
     def verify(self, replay: Replay) -> None:
         """Fails the real replay if a step has left or joined a finished block, and tells it what else is in those."""
@@ -99,11 +102,19 @@ class BlockTrial(Replay):
             return  # Its block ended without it.
         elif self.listeners.is_ending(scope) and not request.late:
             return  # The block has ended as soon as its listeners were idle.
+        elif request.late and is_prompt(request) and self._may_be_prompt(request):
+            self.results.add_null(request, 0)
         elif self._has_succeeded(scope) and not request.late and not request.is_timer:
             # The block waits for this step only if it is still open after all its recorded results.
             self.results.add_null(request, end - 0.5)
         elif request.late or (end < math.inf and request.kind != "iteration" and self._missing_counts[scope.key]):
             self.results.add_null(request, self._null_position(scope.key, end))
+
+    def _may_be_prompt(self, late: Request) -> bool:
+        """False in a loop of only late steps, which would keep every recorded result from its turn."""
+        seen, turn = self._prompt.get(path := name_path(late.key), (-1, 0))
+        self._prompt[path] = self.results.seen, self.turn
+        return seen != self.results.seen or turn == self.turn
 
     def has_unrequested_in(self, scope: Scope) -> bool:
         return self._missing_counts[scope.key] > 0

@@ -21,6 +21,7 @@ from .definition import Function
 from .finished_blocks import KnownBlocks, RecordedEffect, UnverifiedEffects, has_changed
 from .gate import Gate, Pending
 from .journal import SKIPPED, Journal, difference
+from .late import InsertedSteps
 from .listeners import Listeners
 from .loop import SCOPE, Loop, Scope
 from .losers import Losers
@@ -72,6 +73,9 @@ class Replay:
         self.carry_over = CarryOver(self)
         self.gate = Gate(self.outbox, self.is_void)
         self.results = Results(self)
+        self.inserted = InsertedSteps(self)
+        if trials:
+            self.inserted.has_passed = trials.has_passed
         self._failed_tasks = background.FailedTasks(self)
         self.failure: Failure | None = None
         # In each turn, the code runs until it is blocked.
@@ -140,11 +144,13 @@ class Replay:
             self.run_turn()
             if self.failure or (self.is_trial and not self.is_replaying):
                 return
+            if self.inserted.undecided:
+                self._insert_late_steps()
             if self.results.deliver_next():
                 continue
-            if not self._skippable:
+            if not self._skippable or self.inserted.awaited():
                 break
-            self._decide_skips()
+            self._decide_skips(self._skippable)
         if self.is_replaying:
             self._release_late_steps()
             return
@@ -220,8 +226,9 @@ class Replay:
             self._start_finished(request)
         elif (recorded := self.journal.unrequested.pop(key, None)) is not None:
             self._resume(request, recorded)
-        elif request.late == "skip" and self.is_replaying and not scope.is_new:
-            self._skippable.append(request)
+        elif request.late and self.is_replaying and not scope.is_new:
+            self.inserted.undecided.append(request)
+            (self._skippable.append if request.late == "skip" else self._add)(request)
         else:
             self._add(request)
 
@@ -254,7 +261,8 @@ class Replay:
     def awaited_late_roots(self) -> list[str]:
         """The late steps and blocks that the code waits for, and that may continue."""
         roots = {self.open[key].late_root for key in self._late if key in self._expected or key in self._long_sleeps}
-        return sorted(filter(None, roots - self._unreplayed_blocks()))
+        awaited = set(filter(None, roots - self._unreplayed_blocks()))
+        return sorted(awaited & self.inserted.awaited() or awaited)
 
     def on_bug(self, error: BaseException) -> None:
         self.failure = self.failure or _failures.unhandled(error, stack_trace=self.function._options.stack_traces)
@@ -274,6 +282,9 @@ class Replay:
             return
         assert self.trials
         blocked = self._unreplayed_blocks()
+        if inserted := self.inserted.awaited():
+            roots = {it.late_root for it in self._held if it.late_root}
+            blocked |= {root for root in roots if inserted.isdisjoint([root, *blocks_around(root)])}
         released = [it for it in self._held if it.late_root and it.late_root not in blocked]
         for entry, root in ((it.entry, it.late_root) for it in released if it.request):
             if not root or (spec := _json.parse(entry.spec)).get("digest") == SKIPPED:
@@ -292,6 +303,7 @@ class Replay:
         request.recorded = recorded
         request.is_skipped = recorded.get("digest") == SKIPPED
         journal.accept_new_nulls(request, recorded)
+        self.inserted.note_recorded(request, recorded)
         self._note_step(request)
 
     def _note_step(self, request: Request) -> None:
@@ -383,9 +395,17 @@ class Replay:
             self._scope_paths[name_path(scope.key)] += 1
             scope.snapshot = Snapshot(body, self.function.code)
 
-    def _decide_skips(self) -> None:
+    def _insert_late_steps(self) -> None:
+        passed = set(self.inserted.take_passed())
+        for it in self._held:
+            if it.request in passed:
+                it.entry.spec = _json.encode(it.request.spec)
+        self._decide_skips([it for it in self._skippable if it in passed])
+
+    def _decide_skips(self, requests: list[Request]) -> None:
         """A run has passed a new step if the code is blocked while recorded steps remain."""
-        requests, self._skippable = self._skippable, []
+        decided = set(requests)
+        self._skippable = [it for it in self._skippable if it not in decided]
         for request in requests:
             if self.is_replaying:
                 request.is_skipped, request.input = True, b"null"
@@ -462,6 +482,7 @@ class Replay:
     def forget(self, request: Request) -> None:
         del self.open[request.key], request.scope.open_steps[request.key]
         request.is_forgotten = True
+        self.inserted.discard(request.key)
         if request.inner and not request.inner.is_closed:
             self._close_scope(request.inner)
         for keys in (self._expected, self._long_sleeps, self._late, self.undispatched, self.timed_bodies, self.decided):

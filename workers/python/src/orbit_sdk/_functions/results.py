@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Any
 from .. import _json
 from .._gen import worker_pb2 as pb
 from . import defaults
+from .journal import BLOCKS
 from .loop import Scope
-from .names import digest
+from .names import blocks_around, digest
 from .received import ReceivedSignal
 from .step import InvalidSignal, Request, StepFailed
 
@@ -40,21 +41,39 @@ class Results:
 
     def peek(self) -> Request | None:
         """The step whose result is next, if the code still waits for it."""
-        return self._replay.open.get(self._heap[0][1]) if self._heap else None
+        due = self._due(self._replay.inserted.awaited())
+        return self._replay.open.get(due[1]) if due else None
+
+    def _due(self, inserted: set[str]) -> tuple[float, str, pb.FunctionStep] | None:
+        """The oldest result. Inserted steps hold back the others, unless a block around them has ended."""
+        if inserted:
+            if own := [it for it in self._heap if not inserted.isdisjoint([it[1], *blocks_around(it[1])])]:
+                return min(own, key=lambda it: it[:2])
+            blocks = {block for key in inserted for block in blocks_around(key)}
+            if not any(it[1] in blocks for it in self._heap):
+                return None
+        return self._heap[0] if self._heap else None
 
     def deliver_next(self) -> bool:
         """False if no result is left."""
         replay = self._replay
         replay.gate.just_cancelled.clear()
         self.is_timeout = False
-        if not self._heap:
+        if (due := self._due(replay.inserted.awaited())) is None:
             return False
-        _, key, result = heapq.heappop(self._heap)
+        is_early = due is not self._heap[0]
+        if is_early:
+            self._heap = [it for it in self._heap if it is not due]
+            heapq.heapify(self._heap)
+        _, key, result = due if is_early else heapq.heappop(self._heap)
+        is_inserted = replay.inserted.discard(key)
         if (request := replay.open.get(key)) and replay.awaits_revocation(request, result):
             return True
         if request and result.is_revocable and replay.listeners.is_ending(request.scope):
             return True  # The end of the scope gives the signal back.
-        self.seen = max(self.seen, result.seq)
+        # The code may yet leave older results behind. But the node must not take back a signal that it has received.
+        if not (is_early or is_inserted) or (request and request.kind in ("await", *BLOCKS)):
+            self.seen = max(self.seen, result.seq)
         replay.gate.stopping.pop(key, None)
         replay.signals.note_result(result, request)
         if request:

@@ -1,0 +1,64 @@
+"""Makes a late step take effect at its place in the code, although its result is at the end of the history.
+
+A late step that the run has passed is *inserted*: no other result is delivered until it has its own. A mark in its
+record makes later replays do the same.
+"""
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from .background import WAITS
+from .journal import BLOCKS
+from .step import Request
+
+if TYPE_CHECKING:
+    from .replay import Replay
+
+# Ends the `source` of an inserted step. The node refuses a field that it does not know.
+MARK = " (late)"
+
+
+def is_prompt(request: Request) -> bool:
+    """False for a step that may stay open in the background for the whole run."""
+    return request.kind not in (*WAITS, *BLOCKS)
+
+
+class InsertedSteps:
+    def __init__(self, replay: "Replay") -> None:
+        self._replay = replay
+        self._open: dict[str, Request] = {}
+        # The late steps that the code has requested in this turn of the replay, and that have no record.
+        self.undecided: list[Request] = []
+        # True if the run has passed this step. A trial has to guess.
+        self.has_passed: Callable[[Request], bool] = is_prompt
+
+    def note_recorded(self, request: Request, recorded: dict[str, Any]) -> None:
+        if recorded.get("source", "").endswith(MARK):
+            self._open[request.key] = request
+
+    def take_passed(self) -> list[Request]:
+        """Runs when the code is blocked. Returns the steps that it has inserted."""
+        requests, self.undecided = self.undecided, []
+        passed = [it for it in requests if self._replay.is_replaying and not it.is_forgotten and self.has_passed(it)]
+        for request in passed:
+            request.spec["source"] += MARK
+            self._open[request.key] = request
+        return passed
+
+    def discard(self, key: str) -> bool:
+        """True if the step was inserted."""
+        return self._open.pop(key, None) is not None
+
+    def awaited(self) -> set[str]:
+        """The keys of the innermost inserted steps that can end without another result."""
+        if not self._open:
+            return set()
+        active = [it for it in self._open.values() if self._can_progress(it)]
+        return {it.key for it in active} - {scope.key for it in active for scope in it.scope.chain()}
+
+    def _can_progress(self, request: Request) -> bool:
+        """False for a block whose code waits for other code, as at a lock."""
+        if not request.inner or request.inner.is_closed or request.key in self._replay.decided:
+            return True
+        steps = (self._replay.open[key] for key in request.inner.open_steps)
+        return any(map(self._can_progress, steps)) if request.inner.open_steps else not request.inner.tasks
