@@ -132,7 +132,7 @@ export class Listeners {
     if (step.spec.kind !== "await") step.handling?.add(step);
     if (error || iterationOf(step.key)) return;
     // A block that begins in an ending one gets no signal.
-    const isSignal = this.#hasWaits(step) && this.#around(step).every(({ turn }) => step.turn <= turn);
+    const isSignal = this.hasWaits(step) && this.#around(step).every(({ turn }) => step.turn <= turn);
     if (isSignal || step.spec.kind === "await") {
       const cause = step.handling && { handling: step.handling, isOfListener: step.isOfListener };
       this.#delivered = new Handling(step.key, step.parent!, taskOf(step), this.replay.turn, cause);
@@ -173,7 +173,7 @@ export class Listeners {
     const isPassive = step.spec.kind === "await" || step.result?.isRevocable || isTimeLimit(step);
     if (isPassive || isOwnStep(step.key) || step.isCancelled || isAbandoned(step)) return false;
     if (step.block?.open.size) return [...step.block.open].some((inner) => this.isBusy(inner, ending));
-    if (this.#hasWaits(step) && !step.block) return true;
+    if (this.hasWaits(step) && !step.block) return true;
     return this.#isInBackground(step, ending) && !step.handling!.isEndless(step);
   }
 
@@ -213,7 +213,7 @@ export class Listeners {
     for (const block of blocksAround(key)) this.#waitingBlocks.add(namePath(block));
   }
 
-  #hasWaits({ key, spec }: Step): boolean {
+  hasWaits({ key, spec }: Step): boolean {
     return BLOCKS.includes(spec.kind) && this.#waitingBlocks.has(namePath(key));
   }
 

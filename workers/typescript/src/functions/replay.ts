@@ -27,6 +27,7 @@ import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
 import { createContext } from "./current.js";
 import { Outbox, SKIPPED } from "./outbox.js";
+import { Overlaps, retiredOverlap } from "./overlaps.js";
 import { asMain, calledBy, followPromises, stopFollowingPromises } from "./promise-graph.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
 import { Reentry } from "./reentry.js";
@@ -80,6 +81,9 @@ export class Replay {
   needsFullJournal = false;
   lookahead?: Lookahead;
   readonly #results = new ResultQueue();
+  readonly #overlaps = new Overlaps(this);
+  /** Divergences by a retired step. One in a finished block counts only if blocks change outer variables. */
+  readonly #retiredOverlaps: { open?: string; past?: string } = {};
   #reentry?: Reentry;
   #nullsLeft = 0;
   /** Set only during the replay, because it holds the whole journal. */
@@ -117,6 +121,8 @@ export class Replay {
       this.lookahead = new Lookahead(records, (all) => createTrial(all, { reentry: reentryOf(all) }));
     }
     if (records.length === 0) return;
+    this.#retiredOverlaps.open = retiredOverlap(required, definition.retired);
+    this.#retiredOverlaps.past = retiredOverlap(inner, definition.retired);
     const { retiredWaits } = this.journal;
     const harmless = blocksWithoutWaits(retiredWaits.size > 0 ? inner : []);
     for (const key of retiredWaits.keys()) if (harmless.has(namePath(key))) retiredWaits.delete(key);
@@ -169,6 +175,7 @@ export class Replay {
     this.options.blockTrial?.onDelivery(step);
     this.signals.onDelivery(step, result, { isInserted: !!inserted });
     this.looseEnds.onDelivery(step, result);
+    this.#overlaps.onDelivery(step, result);
     this.listeners.onDelivery(step, result);
     this.carryOver.onDelivery(step, result);
     if (!this.losers.intercepts(step, result)) step.onResult?.(result);
@@ -192,6 +199,8 @@ export class Replay {
     if (!trials?.current) this.inserted.decide(trials ? (step) => trials.hasPassed(step) : (this.options.hasPassed ?? isPrompt));
     const block = this.journal.openRetiredBlock;
     if (block) this.diverged(`the retired step ${block} is still open; keep its code until it ends`);
+    const overlap = this.#retiredOverlaps.open ?? (this.#hasOuterWrites && this.#retiredOverlaps.past);
+    if (overlap) this.diverged(overlap);
     if (this.failure || this.hasTurn) return;
     if (!this.journal.isReplayed) this.outbox.releaseLateSteps(this.#trials);
     else if (!this.options.isTrial) {

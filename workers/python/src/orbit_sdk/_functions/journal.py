@@ -20,6 +20,8 @@ BLOCKS = ("scope", "race", "repeat")
 INPUT_FIELDS = {"digest": "input", "execution": "execution", "key": "correlation key"}
 # The `excerpt` of a step without an input begins with this, if its body has captured values.
 CAPTURES = "captures "
+# The name of the step that records a signal during another step.
+OVERLAP = "signal_overlap"
 # Bounds the search for the null members that an input has gained.
 MAX_OMISSIONS = 256
 
@@ -62,6 +64,10 @@ def _without(value: Any, path: tuple[str, ...], omitted: set[tuple[str, ...]]) -
         kept = (name for name, member in value.items() if member is not None or (*path, name) not in omitted)
         return {name: _without(value[name], (*path, name), omitted) for name in kept}
     return [_without(item, path, omitted) for item in value] if isinstance(value, list) else value
+
+
+def overlap_key(scope: str, name: str) -> str:
+    return f"{scope}.{OVERLAP}@g{digest(name)}"
 
 
 def difference(request: Request, recorded: dict[str, Any]) -> str | None:
@@ -126,6 +132,19 @@ class Journal:
             self.inner[step.step] = _json.parse(step.spec)
             if step.seq:
                 self.results[step.step] = step
+
+    def describe_retired_overlap(self, retired: frozenset[str]) -> str | None:
+        """Finds a retired step during which other code has received a signal, unless its block is retired too."""
+        for key in (key for key in self.internal if retired and name_of(key) == OVERLAP):
+            scope = key.rpartition(".")[0]
+            name = next((name for name in retired if overlap_key(scope, name) == key), None)
+            if name and retired.isdisjoint(map(name_of, scope.split(".")[1:])):
+                return (
+                    f"other code has received a signal during the retired step {scope}.{name}, so without that step "
+                    f'the code after it could read an older value; keep "{name}" until this run has ended, if need '
+                    "be with a body that does nothing"
+                )
+        return None
 
     def has(self, key: str) -> bool:
         return key in self.unrequested or key in self.inner

@@ -132,6 +132,10 @@ class Listeners:
         task = current_task() if self._replay.loop.is_running() else None
         return task.handling if task else self._delivered
 
+    def is_of_listener(self, request: Request) -> bool:
+        """True for a step of a listener, and for a block that may have received a signal."""
+        return self._has_waits(request) or bool(request.handling and request.handling.is_owned_by(request.task))
+
     def is_ending(self, scope: Scope) -> bool:
         return bool(self._around(scope))
 

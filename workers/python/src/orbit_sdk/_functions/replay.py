@@ -26,6 +26,7 @@ from .listeners import Listeners
 from .loop import SCOPE, Loop, Scope
 from .losers import Losers
 from .names import blocks_around, name_path
+from .overlaps import Overlaps
 from .results import Results
 from .signals import COLLECTED, Signals
 from .step import Abort, Request, source_line
@@ -70,6 +71,7 @@ class Replay:
         self.unread = UnreadResults(self)
         self.listeners = Listeners(self)
         self.losers = Losers(self)
+        self.overlaps = Overlaps(self)
         self.carry_over = CarryOver(self)
         self.gate = Gate(self.outbox, self.is_void)
         self.results = Results(self)
@@ -140,6 +142,8 @@ class Replay:
             verify()
         if self.needs_full_journal:
             return
+        if self.turn == 0 and (overlap := self.journal.describe_retired_overlap(self.function._retired)):
+            self.fail(overlap, "FUNCTION_DIVERGED")
         while True:
             self.run_turn()
             if self.failure or (self.is_trial and not self.is_replaying):

@@ -102,6 +102,7 @@ class Results:
             request.inner.has_failed = True
         replay.forget(request)
         replay.unread.note_delivery(request)
+        replay.overlaps.note_delivery(request, result)
         replay.listeners.note_delivery(request, result)
         replay.carry_over.note_delivery(request, result)
         if replay.losers.intercepts(request, result):
