@@ -10,9 +10,20 @@ import { functionAt, writesOuterVariable } from "./source-text.js";
 import type { Step } from "./step.js";
 
 /** The helper that waits for the step, if it has lost a race. */
-function helperOf({ strand, listeners }: Step): Strand | undefined {
-  const top = listeners === 1 ? strand?.lineage().at(-1) : undefined;
+function helperOf(step: Step): Strand | undefined {
+  const top = dependentsOf(step).at(-1);
   return top?.loss && top;
+}
+
+function dependentsOf({ strand, group, listeners }: Step): Strand[] {
+  return (listeners === 1 && (group ?? strand)?.dependents()) || [];
+}
+
+/** The `Promise.all` or similar in which the result of the step only waits for the other members. */
+function pendingGroupOf(step: Step): Strand | undefined {
+  const [first] = dependentsOf(step);
+  const group = step.group ?? (first?.isSettled && first.group?.isOnlyUse() ? first.group.result : undefined);
+  return first && !group?.isSettled ? group : undefined;
 }
 
 /** True if the step or its helper has lost a race, and the code does not await it again. */
@@ -40,16 +51,14 @@ export class Losers {
 
   onRequest(): void {
     // The signal has led to a step.
-    if (this.#taken.at(-1)?.turn === this.replay.turn) this.#taken.pop();
+    while (this.#taken.at(-1)?.turn === this.replay.turn) this.#taken.pop();
   }
 
   /** Takes a result that is due. True if it only says that the wait was replaced. */
   intercepts(step: Step, { error, isRevocable }: StepRecord): boolean {
     if (step.spec.kind !== "await" || step.isCancelled) return false;
     if (isRevocable && step.isLoser && isInRace(step)) this.#unread.push(step);
-    if (isRevocable && helperOf(step)?.isAbandoned && !mayStore(step)) {
-      this.#taken.push({ wait: step, turn: this.replay.turn });
-    }
+    if (isRevocable) this.#onSignal(step);
     step.isReplaced = error?.code === "STEP_CANCELLED" && step.chain().some((it) => it.isLoser || helperOf(it));
     if (step.isReplaced) this.#replaced.push(step);
     return step.isReplaced;
@@ -73,14 +82,18 @@ export class Losers {
   review(): void {
     const { open, outbox, signals } = this.replay;
     for (const wait of this.#unread.splice(0)) signals.revoke(wait, outbox.first);
-    if (!this.exist) return;
+    if (!this.exist) {
+      const first = this.#taken.findIndex(({ wait }) => isGathered(wait));
+      return void this.#taken.splice(0, first < 0 ? Infinity : first);
+    }
     const waits = open.filter(({ spec, isStopping }) => spec.kind === "await" && !isStopping);
     const rivals = waits.filter((wait) => wait.listeners > 0 && !isInLoser(wait));
     const rivalOf = ({ spec, turn }: Step): Step | undefined =>
       rivals.find((it) => it.spec.target === spec.target && it.spec.digest === spec.digest && it.turn > turn);
-    this.#taken = this.#taken.filter(({ wait }) => isUnused(wait));
+    this.#taken = this.#taken.filter(({ wait }) => isUnused(wait) || isGathered(wait));
     for (const { wait } of this.#taken) {
-      if (!rivalOf(wait) && !isInRace(wait)) continue;
+      if (!isUnused(wait) || (!rivalOf(wait) && !isInRace(wait))) continue;
+      if (isGathered(wait)) this.#stall(wait);
       this.#finished.push(wait);
       open.add(wait);
       signals.takeBack(wait, outbox.first);
@@ -95,6 +108,27 @@ export class Losers {
   onEnd(block: Step): void {
     for (const { wait } of this.#taken) {
       if (wait.parent === block && !block.isPast && isUnused(wait)) this.replay.signals.takeBack(wait);
+    }
+  }
+
+  #onSignal(wait: Step): void {
+    const { turn } = this.replay;
+    const helper = helperOf(wait);
+    const isMember = !!(wait.group ?? wait.strand?.group);
+    if (!(helper?.isAbandoned || isMember) || mayStore(wait)) return;
+    // This signal may complete a group, and so pass the earlier ones on to the loser.
+    const earlier = helper ? this.#taken.filter((it) => isGathered(it.wait) && helperOf(it.wait) === helper) : [];
+    for (const taken of earlier) taken.turn = turn;
+    if (earlier.length > 0) this.#taken.sort((a, b) => a.turn - b.turn);
+    this.#taken.push({ wait, turn });
+  }
+
+  /** A group has counted the signal that goes back, so it must not end. Its other waits are cancelled too. */
+  #stall(wait: Step): void {
+    const { open, signals, outbox } = this.replay;
+    const group = pendingGroupOf(wait)!;
+    for (const other of open.filter((it) => it.spec.kind === "await" && !it.isStopping && !it.keepsSignal)) {
+      if (!other.hasResult && dependentsOf(other).includes(group)) signals.cancel(other, outbox.first);
     }
   }
 
@@ -113,14 +147,23 @@ export class Losers {
 /** True if the helper has ended with the signal, and nothing reads its result. */
 function isUnused(wait: Step): boolean {
   const helper = helperOf(wait);
-  return !!wait.parent!.block && !!wait.result?.isRevocable && !!helper?.loss?.isSettled && helper.isAbandoned;
+  if (!wait.parent!.block || !wait.result?.isRevocable || !helper?.isAbandoned) return false;
+  return helper.loss!.isSettled || isGathered(wait);
+}
+
+function isGathered(wait: Step): boolean {
+  return !!wait.parent!.block && !!wait.result?.isRevocable && !!pendingGroupOf(wait);
 }
 
 /** True if the code between the wait and the race may change an outer variable. */
-function mayStore({ strand, places }: Step): boolean {
-  const lineage = strand!.lineage();
+function mayStore(step: Step): boolean {
+  const { places, group, strand } = step;
+  const dependents = dependentsOf(step);
+  // Before a loss, only the code up to the group has run.
+  const lineage = dependents.at(-1)?.loss ? dependents : group ? [] : [strand!];
+  const groups = new Set([group, ...lineage.map((it) => it.group?.result)]);
   const callbacks = lineage.flatMap(({ callback }) => callback ?? []);
-  const functions = places.slice(0, lineage.length - callbacks.length).map(functionAt);
-  const top = lineage.at(-1)!;
-  return top.loss!.member !== top || [...callbacks, ...functions].some((code) => !code || writesOuterVariable(code));
+  const functions = places.slice(0, lineage.filter((it) => !groups.has(it)).length - callbacks.length).map(functionAt);
+  const top = lineage.at(-1);
+  return (!!top?.loss && top.loss.member !== top) || [...callbacks, ...functions].some((code) => !code || writesOuterVariable(code));
 }

@@ -10,7 +10,7 @@ type Code = { replay: Replay; step: Step };
 type Combinator = (members: unknown) => unknown;
 
 /** The outcomes of a member that decide the result. */
-const DECISIVE: Record<string, Outcome[]> = { race: ["fulfilled", "rejected"], any: ["fulfilled"], all: ["rejected"] };
+const DECISIVE: Record<string, Outcome[]> = { race: ["fulfilled", "rejected"], any: ["fulfilled"], all: ["rejected"], allSettled: [] };
 let isInstalled = false;
 
 export function areLosersKnown(): boolean {
@@ -30,9 +30,21 @@ export function trackNativeRaces(): void {
       const uses = new Map(promises.map((promise) => [promise, strandOf(promise).uses]));
       const result: unknown = calledBy(runningStrand(), () => Reflect.apply(target, self, [members]));
       calledBy(undefined, () => track(code, members, decisive, uses));
+      if (result instanceof Promise) group(strandOf(result), members, uses);
       return result;
     };
     Reflect.set(Promise, name, new Proxy(Reflect.get(Promise, name) as Combinator, { apply }));
+  }
+}
+
+/** The members lose with the result. `uses` has those that the combinator has added to each promise. */
+function group(result: Strand, members: unknown[], uses: Map<object, number>): void {
+  for (const member of members) {
+    const step = StepHandle.stepOf(member);
+    if (step) step.group = result;
+    if (!(member instanceof Promise)) continue;
+    const strand = strandOf(member);
+    strand.root.group = { result, isOnlyUse: () => strand.uses <= uses.get(member)! };
   }
 }
 
@@ -72,6 +84,7 @@ function track(
       }
       if (!step) continue;
       step.isLoser = true;
+      step.group = undefined;
       if (isExact) step.listeners--;
       step.updateIgnored();
     }

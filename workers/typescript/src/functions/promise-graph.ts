@@ -11,8 +11,12 @@ export class Strand {
   uses = 0;
   /** Set once this promise, or one that `then` derives from it, has lost a native race. */
   loss?: { member: Strand; isSettled: boolean };
+  /** The result of the newest `Promise.all` or similar that has it, or a promise that `then` derives from it. */
+  group?: { result: Strand; isOnlyUse: () => boolean };
   /** It stands for an `await` of a step. */
   isWrapper = false;
+  /** It has settled during a turn. */
+  isSettled = false;
   /** For the result of a step's `then`: the callback. */
   callback?: unknown;
   /** It runs the body of a block. */
@@ -40,6 +44,17 @@ export class Strand {
   lineage(): Strand[] {
     const strands: Strand[] = [this];
     for (let it = strands[0]!; !it.loss && it.uses > 0 && it.caller; it = it.caller) strands.push(it.caller);
+    return strands;
+  }
+
+  /** Like `lineage`, but it also passes from the member of a combinator to its result. */
+  dependents(): Strand[] {
+    const strands: Strand[] = [this];
+    for (let it = strands[0]!; !it.loss; ) {
+      const next = it.group?.isOnlyUse() ? it.group.result : it.uses > 0 && it.caller;
+      if (!next || strands.includes(next)) break;
+      strands.push((it = next));
+    }
     return strands;
   }
 
@@ -89,7 +104,9 @@ const hooks = {
     begun = undefined;
   },
   settled(promise: Promise<unknown>): void {
-    if (begun && begun === strands.get(promise)) begun = begun.caller;
+    const strand = strands.get(promise);
+    if (strand) strand.isSettled = true;
+    if (begun && begun === strand) begun = begun.caller;
   },
 };
 

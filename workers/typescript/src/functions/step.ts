@@ -75,6 +75,8 @@ export class Step {
   places: string[] = [];
   /** It is a member of `Promise.race` or `Promise.any`. */
   isRaced = false;
+  /** The result of the newest `Promise.all` or similar that has it, until it loses there. */
+  group?: Strand;
   /** It has lost a native race. */
   isLoser = false;
   /** It was open when a promise lost a native race, or the result of such a step has led to it. */

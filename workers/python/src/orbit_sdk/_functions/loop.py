@@ -95,6 +95,8 @@ class Task(asyncio.Task[Any]):
         self.is_raced = False
         # True if an `asyncio.wait` has returned without it.
         self.is_loser = False
+        # True once `asyncio.wait` has a `gather` around it.
+        self.is_in_raced_gather = False
         # True once it, or a block that it awaits, has waited for a signal or a timer.
         self.has_waited = False
         # True if a timeout has cancelled it, but it went on with the result of a step.
@@ -134,7 +136,17 @@ class Task(asyncio.Task[Any]):
         """True if it has lost, and the code does not await it again."""
         if self.is_watched or self.is_read or not self.has_lost:
             return False
-        return all(gather.done() for gather in (*self.gathers(), *self.gathers(return_exceptions=True)))
+        return self.is_in_raced_gather or not self.pending_gathers()
+
+    def pending_gathers(self) -> list[asyncio.Future[Any]]:
+        return [it for it in (*self.gathers(), *self.gathers(return_exceptions=True)) if not it.done()]
+
+    def stall_gathers(self) -> None:
+        """Keeps the `gather` calls that have counted this task from ending with its outcome."""
+        gathers: list[Any] = self.pending_gathers()
+        for member in (member for gather in gathers for member in gather._children):
+            for callback in self._gathers:
+                asyncio.Future.remove_done_callback(member, callback)
 
     def reopen(self) -> asyncio.Future[Any]:
         """Drops the unread outcome. The task seems to run until the returned future is done."""
@@ -173,7 +185,7 @@ class Task(asyncio.Task[Any]):
         return self._replacement.cancelled() if self._replacement else super().cancelled()
 
     def result(self) -> Any:
-        self.is_read = True
+        self.is_read |= not (self.is_in_raced_gather and _is_called_by_combinator())
         return self._replacement.result() if self._replacement else super().result()
 
     def exception(self) -> BaseException | None:
@@ -204,6 +216,56 @@ class Task(asyncio.Task[Any]):
         return [
             it["outer"] for it in variables if "outer" in it and bool(it.get("return_exceptions")) == return_exceptions
         ]
+
+
+if TYPE_CHECKING:
+    Gather = Any  # The stubs lack this class.
+else:
+    Gather = asyncio.tasks._GatheringFuture
+
+
+class RacedGather(Gather):  # type: ignore[misc]
+    """The future of a `gather` that `asyncio.wait` has. Its tasks win, lose and are read with it."""
+
+    def _tasks(self) -> Iterator[Task]:
+        pending = list(self._children)
+        while pending:
+            if isinstance(member := pending.pop(), Task):
+                yield member
+            elif isinstance(member, Gather):
+                pending += member._children
+
+    def _note_read(self) -> None:
+        for task in self._tasks():
+            task.is_read |= task.has_finished or not super().done()
+
+    def add_done_callback(self, callback: Any, /, **options: Any) -> None:
+        if getattr(callback, "__name__", None) == "_on_completion":
+            for task in self._tasks():
+                task.is_raced = task.is_watched = task.is_in_raced_gather = True
+        else:
+            self._note_read()
+        super().add_done_callback(callback, **options)
+
+    def remove_done_callback(self, callback: Any, /) -> Any:
+        for task in self._tasks():
+            task.is_loser |= not (super().done() and task.has_finished)
+            task._orbit_loop.has_losers |= task.is_loser
+            task.is_watched = False
+        return super().remove_done_callback(callback)
+
+    def done(self) -> Any:
+        if super().done() and not sys._getframe(1).f_globals.get("__name__", "").startswith("orbit_sdk."):
+            self._note_read()
+        return super().done()
+
+    def result(self) -> Any:
+        self._note_read()
+        return super().result()
+
+    def __await__(self) -> Any:
+        self._note_read()
+        return super().__await__()
 
 
 def _is_called_by_combinator() -> bool:
@@ -332,6 +394,12 @@ class Loop(EventLoop):  # type: ignore[misc]
             self.refuse(f"outside a step, the code uses {usage}")
 
     def create_future(self) -> asyncio.Future[Any]:
+        # Only here does `asyncio.wait` meet the loop before it watches its arguments.
+        caller = sys._getframe(1)
+        if caller.f_code.co_name == "_wait" and caller.f_globals.get("__name__") == "asyncio.tasks":
+            for future in caller.f_locals["fs"]:
+                if type(future) is Gather:
+                    future.__class__ = RacedGather
         return asyncio.Future(loop=self)
 
     def create_task(self, coroutine: Any, *, name: Any = None, context: Any = None, **_: Any) -> asyncio.Task[Any]:

@@ -7,6 +7,7 @@ step, if the code awaits it again. The recorded STEP_CANCELLED puts a replay int
 import asyncio
 from dataclasses import dataclass
 from functools import partial
+from itertools import dropwhile
 from operator import is_
 from typing import TYPE_CHECKING, Any
 
@@ -25,17 +26,31 @@ def loser_around(request: Request) -> Task | None:
     return next((it for it in request.lineage() if not it.has_finished and it.is_abandoned), None)
 
 
-@dataclass
+@dataclass(eq=False)
 class _Taken:
-    """A signal that a loser has received."""
+    """A signal that a loser has received, or a member of a `gather` that may yet lose."""
 
     wait: Request
     loser: Task
     turn: int
+    member: Task | None
+    gathers: list[asyncio.Future[Any]]
+
+    @property
+    def is_gathered(self) -> bool:
+        """True while it only waits in a `gather` for the other members."""
+        is_unread = self.member and self.member.has_finished and not self.member.is_read
+        return bool(is_unread) and not self.wait.scope.is_closed and not any(it.done() for it in self.gathers)
+
+    @property
+    def holder(self) -> Task:
+        return self.member if self.member and self.is_gathered else self.loser
 
     @property
     def is_unused(self) -> bool:
-        return self.loser.has_finished and self.loser.is_abandoned and not self.wait.scope.is_closed
+        if self.is_gathered and loser_around(self.wait):
+            return True
+        return self.holder.has_finished and self.holder.is_abandoned and not self.wait.scope.is_closed
 
 
 class Losers:
@@ -47,7 +62,7 @@ class Losers:
         self._finished: dict[Request, Task] = {}
 
     def note_start(self) -> None:
-        if self._taken and self._taken[-1].turn == self._replay.turn:
+        while self._taken and self._taken[-1].turn == self._replay.turn:
             self._taken.pop()  # The signal has led to a step.
 
     def intercepts(self, request: Request, result: pb.FunctionStep) -> bool:
@@ -57,14 +72,31 @@ class Losers:
         if result.error_code == "STEP_CANCELLED" and any(it.has_lost for it in request.lineage()):
             self._replaced.append(request)
             return True
-        if request.revocable_seq and (loser := loser_around(request)):
-            tasks = list(request.lineage())
-            if not any(may_write_when_resumed(it.get_coro()) for it in tasks[: tasks.index(loser) + 1]):
-                self._taken.append(_Taken(request, loser, self._replay.turn + 1))
+        if request.revocable_seq:
+            self._note_signal(request)
         return False
+
+    def _note_signal(self, wait: Request) -> None:
+        tasks, turn = list(wait.lineage()), self._replay.turn + 1
+        gathers = wait.task.pending_gathers() if wait.task else []
+        member, loser = wait.task if gathers else None, loser_around(wait)
+        if not (holder := loser or member):
+            return
+        if any(may_write_when_resumed(it.get_coro()) for it in tasks[: tasks.index(holder) + 1]):
+            return
+        # This signal may complete a `gather`, and so pass the earlier ones on to the loser.
+        for taken in [it for it in self._taken if loser and it.is_gathered and loser in it.wait.lineage()]:
+            taken.loser, taken.turn = holder, turn
+            self._taken.remove(taken)
+            self._taken.append(taken)
+        self._taken.append(_Taken(wait, holder, turn, member, gathers))
 
     def resume_awaited(self) -> None:
         """Runs after each turn."""
+        for wait, holder in self._finished.items():
+            # A `gather` cannot wait for a member again.
+            if holder._gathers and not wait.scope.is_closed and not self._is_abandoned(wait):
+                self._replay_for(wait)
         waits = self._replaced
         self._replaced = []
         for wait in waits:
@@ -73,21 +105,25 @@ class Losers:
             elif self._is_abandoned(wait):
                 self._replaced.append(wait)
             elif (loser := self._finished.pop(wait, None)) and not step_of(loser):
-                message = f"the code awaits a loser whose {wait} has given its signal back, so it is replayed"
-                self._replay.failure = self._replay.failure or Failure("FUNCTION_INVALID", message, retryable=True)
+                self._replay_for(wait)
             else:
                 self._wait_again(wait)
+
+    def _replay_for(self, wait: Request) -> None:
+        message = f"the code awaits a loser whose {wait} has given its signal back, so it is replayed"
+        self._replay.failure = self._replay.failure or Failure("FUNCTION_INVALID", message, retryable=True)
 
     def review(self) -> None:
         """Runs when the replay is complete and the code is blocked."""
         replay = self._replay
         if not replay.loop.has_losers:
+            self._taken = list(dropwhile(lambda it: not it.is_gathered, self._taken))
             return
         waits = [it for it in replay.open.values() if it.kind == "await" and not it.cancel_entry]
         losing = [it for it in waits if loser_around(it)]
         rivals = [it for it in waits if it not in losing]
-        self._taken = [it for it in self._taken if it.is_unused]
-        for taken in list(self._taken):
+        self._taken = [it for it in self._taken if it.is_unused or it.is_gathered]
+        for taken in [it for it in self._taken if it.is_unused]:
             # The node can stop the branch of a race at any moment, and would then leave the signal in it.
             if _rival_of(taken.wait, rivals) or any(it.kind == "race" for it in taken.wait.scope.chain()):
                 self._take_back(taken)
@@ -98,20 +134,24 @@ class Losers:
     def give_back_in(self, scope: Scope) -> None:
         """Precedes the entry that ends the scope. `UnreadResults` does the same for a task that is only a step."""
         for taken in self._taken:
-            if taken.wait.scope is scope and taken.is_unused and not step_of(taken.loser):
+            if taken.wait.scope is scope and taken.is_unused and not step_of(taken.holder):
                 self._replay.emit_cancel(taken.wait)
 
     def _is_abandoned(self, wait: Request) -> bool:
-        return self._finished[wait].is_abandoned if wait in self._finished else loser_around(wait) is not None
+        holder = self._finished.get(wait)
+        if holder and (holder.is_abandoned or holder.is_read or not holder._gathers):
+            return holder.is_abandoned
+        return loser_around(wait) is not None
 
     def _take_back(self, taken: _Taken) -> None:
         replay = self._replay
-        wait = taken.wait
+        wait, holder = taken.wait, taken.holder
         self._taken.remove(taken)
-        self._finished[wait] = taken.loser
+        self._finished[wait] = holder
+        holder.stall_gathers()
         replay.unread.discard(wait)
         wait.cancel_entry = replay.emit_cancel(wait, lambda _: True)
-        wait.future = taken.loser.reopen()
+        wait.future = holder.reopen()
         wait.future.add_done_callback(lambda future: self._stop_if_cancelled(wait, future))
         wait.is_forgotten = False
         wait.revocable_seq = 0
