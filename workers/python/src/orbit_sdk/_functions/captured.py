@@ -5,43 +5,92 @@ import dataclasses
 import dis
 import functools
 import inspect
+import re
+import struct
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
+from contextvars import ContextVar
+from datetime import date, time, timedelta, tzinfo
+from decimal import Decimal
 from enum import Enum
 from itertools import islice
 from logging import Logger, LoggerAdapter
-from types import CellType, CodeType, FunctionType, MethodType, ModuleType
+from operator import attrgetter, itemgetter
+from types import BuiltinFunctionType, CellType, CodeType, FunctionType, GenericAlias, MethodType, ModuleType, UnionType
 from typing import Any
 from uuid import UUID
 
 from .names import digest
 
-# The search is breadth first, so these bounds leave out only the depths of large values.
-MAX_OBJECTS = 250
-MAX_MEMBERS = 100
+# Larger state counts as changed.
+MAX_OBJECTS = 500
+MAX_MEMBERS = 5000
 MAX_DIGEST_MEMBERS = 16
 
 SCALARS = frozenset({type(None), bool, int, float, str, bytes})
 OPAQUE = (type, ModuleType, Enum, Logger, LoggerAdapter, asyncio.AbstractEventLoop)
+CONTAINERS = (list, tuple, deque, set, frozenset, bytearray)
+# `_members` finds all state of these.
+TRANSPARENT = (CellType, FunctionType, MethodType, BuiltinFunctionType, functools.partial, asyncio.Future, dict)
+IMMUTABLE = (
+    *(*SCALARS, complex, range, slice, Decimal, date, time, timedelta, tzinfo, re.Pattern),
+    *(GenericAlias, UnionType, ContextVar, attrgetter, itemgetter),
+)
+POINTER_BYTES = struct.calcsize("P")
 UNSET = object()
 MUTATORS = frozenset({"add", "append", "appendleft", "extend", "insert", "put_nowait", "setdefault", "update"})
 
 
 class Snapshot:
-    """The state that a body can reach. It omits what outlives a run: globals, and the closure of the function."""
+    """The state that a body can reach. It omits what outlives a run: globals, and the closure of the function.
+
+    State that is too large or hidden, as that of an iterator, cannot be shown unchanged, and so counts as changed.
+    """
 
     def __init__(self, body: object, function: object) -> None:
         self._members: list[tuple[object, list[Any]]] = []
         seen, pending = set(map(id, _cells(function))), deque([body])
-        while pending and len(self._members) < MAX_OBJECTS:
+        self._is_complete, size = True, 0
+        while pending and self._is_complete:
             if type(value := pending.popleft()) not in SCALARS and id(value) not in seen:
                 seen.add(id(value))
-                self._members.append((value, members := _members(value)))
+                self._members.append((value, members := _state(value)))
                 pending += members
+                size += len(members)
+                is_small = len(self._members) <= MAX_OBJECTS and size <= MAX_MEMBERS
+                self._is_complete = is_small and not _hides_state(type(value))
 
     def has_changed(self) -> bool:
-        return any(not _are_same(before, _members(value)) for value, before in self._members)
+        return not (self._is_complete and all(_are_same(before, _state(value)) for value, before in self._members))
+
+
+def _state(value: Any) -> list[Any]:
+    members, kind = _members(value), type(value)
+    if kind is BuiltinFunctionType:
+        return [value.__self__]
+    if issubclass(kind, dict):
+        members += islice(dict.keys(value), MAX_MEMBERS)
+    is_subclass = issubclass(kind, (dict, *CONTAINERS)) and kind.__module__ != "builtins"
+    return members + _attributes(value) if is_subclass else members
+
+
+@functools.lru_cache(maxsize=1000)
+def _hides_state(kind: type) -> bool:
+    """True if its objects are larger than their attributes explain, as those of most classes in C are."""
+    if issubclass(kind, (*OPAQUE, *TRANSPARENT, *CONTAINERS, *IMMUTABLE)) or _is_own(kind):
+        return False
+    slots = sum(1 for _ in _slots(kind)) + (kind.__dictoffset__ > 0) + (kind.__weakrefoffset__ > 0)
+    return kind.__basicsize__ > object.__basicsize__ + slots * POINTER_BYTES or kind.__itemsize__ > 0
+
+
+def _is_own(kind: type) -> bool:
+    return str(kind.__module__).startswith("orbit_sdk.")
+
+
+def _slots(kind: type) -> Iterator[Any]:
+    for base in kind.__mro__:
+        yield from filter(inspect.ismemberdescriptor, vars(base).values() if "__slots__" in vars(base) else ())
 
 
 def may_write_outside(body: object) -> bool:
@@ -97,11 +146,11 @@ def _members(value: Any) -> list[Any]:
         return [value.func, value.args, value.keywords]
     if issubclass(kind, asyncio.Future):
         return [] if issubclass(kind, asyncio.Task) else [value.done()]
-    if issubclass(kind, OPAQUE) or str(kind.__module__).startswith("orbit_sdk."):
+    if issubclass(kind, OPAQUE) or _is_own(kind):
         return []
     if issubclass(kind, dict):
         return [dict.__len__(value), *islice(dict.values(value), MAX_MEMBERS)]
-    for base in (list, tuple, deque, set, frozenset, bytearray):
+    for base in CONTAINERS:
         if issubclass(kind, base):
             return [base.__len__(value), *islice(base.__iter__(value), MAX_MEMBERS)]
     return _attributes(value)
@@ -111,10 +160,9 @@ def _attributes(value: Any) -> list[Any]:
     found: list[Any] = []
     with suppress(AttributeError):
         found += islice(object.__getattribute__(value, "__dict__").values(), MAX_MEMBERS)
-    for kind in type(value).__mro__:
-        for slot in filter(inspect.ismemberdescriptor, vars(kind).values() if "__slots__" in vars(kind) else ()):
-            with suppress(AttributeError):
-                found.append(slot.__get__(value))
+    for slot in _slots(type(value)):
+        with suppress(AttributeError):
+            found.append(slot.__get__(value))
     return found
 
 

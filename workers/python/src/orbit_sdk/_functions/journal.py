@@ -22,6 +22,10 @@ INPUT_FIELDS = {"digest": "input", "execution": "execution", "key": "correlation
 CAPTURES = "captures "
 # The name of the step that records a signal during another step.
 OVERLAP = "signal_overlap"
+OUTER_STATE = (
+    "; if the code is unchanged, it may read outer state that a finished block or a step's body has changed, "
+    "such as a global: return that value from the block or step instead"
+)
 # Bounds the search for the null members that an input has gained.
 MAX_OMISSIONS = 256
 
@@ -76,6 +80,7 @@ def difference(request: Request, recorded: dict[str, Any]) -> str | None:
         if recorded.get(field) != request.spec.get(field):
             shown = "excerpt" if field == "digest" else field
             advice = f', or accept the recorded step with was="{request.name}"' if field in INPUT_FIELDS else ""
+            advice += OUTER_STATE if field in INPUT_FIELDS else ""
             return (
                 f"{request} differs in its {label}: the code has {request.spec.get(shown, 'null')}, but "
                 f"{recorded.get('source')} recorded {recorded.get(shown, 'null')}; restore the code{advice}"
