@@ -6,12 +6,17 @@
 // - Without them, the code continues with the same input.
 // - It also does if they arrive after the other signals, as they will for the next run. So none has overwritten them.
 // - It acts differently if they arrive earlier. Otherwise it may have read them, without a need to act.
+//
+// Such trials also find an input that the code has copied before a busy listener has changed it.
+import { attempt } from "../errors.js";
+import { stringify } from "../json.js";
 import { EFFECTS } from "./finished-blocks.js";
 import { BLOCKS, isOwnStep } from "./journal.js";
 import { taskOf } from "./listeners.js";
 import { SKIPPED } from "./outbox.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
+import { functionAt, writesOuterVariable } from "./source-text.js";
 import type { Step } from "./step.js";
 
 const WAITS = ["await", "sleep", "sleep_until"];
@@ -33,6 +38,16 @@ interface Variation {
 /** Yields trials, and learns whether the code has done the same in them. */
 type Search<T> = Generator<Variation, T, boolean>;
 
+/** An input of `continueAsNew` that is not a function. */
+interface PlainInput {
+  json?: string;
+  source: string;
+  /** The step whose result has led to the call. */
+  cause?: Step;
+  /** The code of a listener that has gone on since then seems to change an outer variable. */
+  hasWriter: boolean;
+}
+
 export class CarryOver {
   /** It takes all turns of the activation until it ends. */
   trial?: Replay;
@@ -46,7 +61,11 @@ export class CarryOver {
   #lastSeq = 0;
   /** The code must get this far in the current trial. */
   #neededSeq = 0;
-  #search?: Search<Step[]>;
+  #search?: Search<void>;
+  /** The input with which the code has continued as new in the last trial. */
+  #trialInput?: string;
+  #last?: Step;
+  #plain?: PlainInput;
 
   constructor(
     private readonly replay: Replay,
@@ -62,7 +81,10 @@ export class CarryOver {
 
   onDelivery(step: Step, result: StepRecord): void {
     this.#lastSeq = Math.max(this.#lastSeq, result.seq);
+    const place = this.#plain && step.isOfListener && step.handling?.place;
+    if (place && writesOuterVariable(functionAt(place))) this.#plain!.hasWriter = true;
     if (!this.createTrial || step.parent !== this.replay.root || isOwnStep(step.key)) return;
+    this.#last = step;
     const spec = JSON.stringify(step.isSkipped ? { kind: "value", digest: SKIPPED } : step.spec);
     this.#chars += RECORD_CHARS + (result.payload?.length ?? 0);
     // The `seq` of an inline step's output may be a guess, so any growing number replaces it.
@@ -73,10 +95,30 @@ export class CarryOver {
     else if (result.isRevocable && step.listeners > 0) this.#waits.push(step);
   }
 
+  onPlainInput(input: unknown, source: string): void {
+    if (!this.createTrial || input === undefined || input === null) return;
+    this.#plain ??= { json: attempt(() => stringify(input)), source, cause: this.#last, hasWriter: false };
+  }
+
   /** Precedes the entry that continues as new. Returns false while trials decide which signals go back. */
   isReady(input: string): boolean {
-    const { replay } = this;
     this.nextInput = input;
+    this.#search = this.#continue();
+    this.#advance(false);
+    return !this.trial;
+  }
+
+  *#continue(): Search<void> {
+    const { replay } = this;
+    const plain = this.#plain;
+    this.#plain = undefined;
+    if (plain && (yield* this.#isStale(plain))) {
+      return replay.invalid(
+        `continueAsNew at ${plain.source} took its input before a listener had finished and changed a variable, so ` +
+          "the next run could lack that change; pass a function, as in ctx.continueAsNew(() => balance), which is " +
+          "called when the listeners are idle",
+      );
+    }
     const causes = replay.listeners.causesOfEnd(replay.root);
     const taken = this.#waits.splice(0).filter(({ result }) => result?.isRevocable);
     const waits = taken.filter(({ key }) => !causes.has(key));
@@ -84,10 +126,16 @@ export class CarryOver {
     if (waits.length > 0 && this.#chars > MAX_CHARS) {
       replay.warn(`the run is too long to tell whether the signal of ${waits.at(-1)!.toString()} has had an effect`);
     } else if (waits.length > 0) {
-      this.#search = this.#findUnused(waits, heard);
-      this.#advance(false);
+      for (const wait of yield* this.#findUnused(waits, heard)) replay.signals.takeBack(wait);
     }
-    return !this.trial;
+  }
+
+  /** True if the code has another input when the listeners finish first, or a listener's change is not in it. */
+  *#isStale({ json, cause, hasWriter }: PlainInput): Search<boolean> {
+    if (hasWriter && json === this.nextInput) return true;
+    if (!cause || cause === this.#last || this.#chars > MAX_CHARS || !(yield {})) return false;
+    yield { moved: [cause], after: this.#chars };
+    return this.#trialInput !== undefined && this.#trialInput !== this.nextInput;
   }
 
   /** Returns true after the last turn of the last trial. */
@@ -96,6 +144,7 @@ export class CarryOver {
     trial.endTurn();
     if (trial.hasTurn) return false;
     const isComplete = !trial.failure && trial.journal.isReplayed && trial.carryOver.#lastSeq >= this.#neededSeq;
+    this.#trialInput = trial.carryOver.nextInput;
     this.#advance(isComplete && trial.carryOver.nextInput === this.nextInput);
     return !this.trial;
   }
@@ -103,7 +152,7 @@ export class CarryOver {
   #advance(isSame: boolean): void {
     const next = this.#search!.next(isSame);
     this.trial = undefined;
-    if (next.done) return next.value.forEach((wait) => this.replay.signals.takeBack(wait));
+    if (next.done) return;
     const { omitted = [], moved = [], after = 0 } = next.value;
     const records = new Map(this.#records);
     for (const { key } of omitted) records.delete(key);

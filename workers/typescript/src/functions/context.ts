@@ -261,8 +261,11 @@ export interface FunctionContext<Input = unknown> {
   random(name: string): number;
   /** A UUID that is the same in every replay. It is not a secret. */
   uuid(name: string): string;
-  /** Ends this run, and starts the next with an empty history. Return its result. */
-  continueAsNew(input: Input): Promise<never>;
+  /**
+   * Ends this run, and starts the next with an empty history. Return its result. If `input` is a function, it is called
+   * for the input once the listeners are idle.
+   */
+  continueAsNew(input: Input | (() => Input)): Promise<never>;
 }
 
 /** The failure of a step. If the code does not catch it, the enclosing scope or function fails with the same error. */

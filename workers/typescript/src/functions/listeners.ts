@@ -32,7 +32,9 @@ export class Handling {
     readonly task: Strand | undefined,
     readonly turn: number,
     /** The handling that has led to the wait. */
-    readonly previous?: Cause,
+    readonly previous: Cause | undefined,
+    /** The beginning of the JavaScript function that has waited. */
+    readonly place: string | undefined,
   ) {}
 
   /** Code that another signal has woken does not poll. */
@@ -135,7 +137,7 @@ export class Listeners {
     const isSignal = this.hasWaits(step) && this.#around(step).every(({ turn }) => step.turn <= turn);
     if (isSignal || step.spec.kind === "await") {
       const cause = step.handling && { handling: step.handling, isOfListener: step.isOfListener };
-      this.#delivered = new Handling(step.key, step.parent!, taskOf(step), this.replay.turn, cause);
+      this.#delivered = new Handling(step.key, step.parent!, taskOf(step), this.replay.turn, cause, step.places[0]);
       if (!taskOf(step)?.isMain) this.#listened.add(step.parent!);
     }
   }

@@ -201,8 +201,9 @@ export class Operations implements FunctionContext {
     return this.#derive(`uuid:${name}`).replace(/(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-8$4-");
   }
 
-  continueAsNew(input: unknown): Handle {
+  continueAsNew(given: unknown): Handle {
     const replay = this.#replay;
+    let input = given;
     const spec = { kind: "continue_as_new", source: sourceLine() };
     const add = (): Handle =>
       this.#add("continue_as_new", undefined, (parent) => {
@@ -212,7 +213,15 @@ export class Operations implements FunctionContext {
       });
     if (replay.currentScope() !== replay.root) return add();
     // The input is serialised last, so that it has what the listeners have added to it.
+    if (typeof given !== "function") replay.carryOver.onPlainInput(given, spec.source);
     replay.listeners.end(replay.root, () => {
+      try {
+        if (typeof input === "function") input = (input as () => unknown)();
+      } catch (error) {
+        replay.onBug(error);
+        return true;
+      }
+      if (input instanceof Promise) replay.invalid(`the input of continueAsNew at ${spec.source} is a promise`);
       const isReady = replay.carryOver.isReady(attempt(() => stringify(input)) ?? "");
       if (isReady) void add();
       return isReady;

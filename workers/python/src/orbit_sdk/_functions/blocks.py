@@ -8,10 +8,10 @@ from typing import Any, Union, get_args, get_origin
 from .. import _failures, _json, _messages
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
-from . import background, hints, journal, waiting
+from . import background, captured, hints, journal, waiting
 from .loop import Scope
 from .replay import Replay
-from .step import Done, InvalidSignal, RaceResult, Request, Step, StepFailed
+from .step import Abort, Done, InvalidSignal, RaceResult, Request, Step, StepFailed
 
 
 async def run_body(replay: Replay, body: Callable[[], Awaitable[Any]], scope: Scope) -> None:
@@ -46,8 +46,26 @@ def _return_entry(replay: Replay, scope: Scope, value: Any) -> pb.FunctionEntry 
 
 
 def continue_as_new(replay: Replay, request: Request, input: object) -> None:
+    turn = replay.turn
+    may_be_stale = not (callable(input) or input is None or replay.is_trial)
+    listeners = [it.get_coro() for it in replay.listeners.handlers()] if may_be_stale else []
+    state = captured.snapshot_beside(input, listeners, replay.function.code) if listeners else None
+
     def entry() -> pb.FunctionEntry | None:
-        if not (returned := _return_entry(replay, request.scope, input)):
+        # A signal that has only set a variable can still go to the next run.
+        if state and (replay.turn > turn or not replay.carry_over.has_candidates) and state.has_changed():
+            replay.fail(
+                f"continue_as_new at {request.spec['source']} took its input before a listener had finished and "
+                "changed a variable, so the next run could lack that change; pass a function, as in "
+                "ctx.continue_as_new(lambda: balance), which is called when the listeners are idle"
+            )
+            return None
+        try:
+            value = input() if callable(input) else input
+        except (Exception, Abort) as error:  # noqa: BLE001 - it is the user's code
+            replay.on_bug(error)
+            return None
+        if not (returned := _return_entry(replay, request.scope, value)):
             return None
         replay.carry_over.continue_with(returned.payload)
         spec = {name: value for name, value in request.spec.items() if name not in ("digest", "excerpt")}

@@ -4,6 +4,7 @@ import asyncio
 import dataclasses
 import dis
 import functools
+import gc
 import inspect
 import re
 import struct
@@ -48,12 +49,12 @@ class Snapshot:
     State that is too large or hidden, as that of an iterator, cannot be shown unchanged, and so counts as changed.
     """
 
-    def __init__(self, body: object, function: object) -> None:
+    def __init__(self, body: object, function: object, omits: Callable[[object], bool] = lambda _: False) -> None:
         self._members: list[tuple[object, list[Any]]] = []
         seen, pending = set(map(id, _cells(function))), deque([body])
         self._is_complete, size = True, 0
         while pending and self._is_complete:
-            if type(value := pending.popleft()) not in SCALARS and id(value) not in seen:
+            if type(value := pending.popleft()) not in SCALARS and id(value) not in seen and not omits(value):
                 seen.add(id(value))
                 self._members.append((value, members := _state(value)))
                 pending += members
@@ -63,6 +64,28 @@ class Snapshot:
 
     def has_changed(self) -> bool:
         return not (self._is_complete and all(_are_same(before, _state(value)) for value, before in self._members))
+
+
+def snapshot_beside(value: object, coroutines: Iterable[Any], function: object) -> Snapshot:
+    """The outer state of running coroutines, apart from asyncio's locks and queues and from the parts of `value`."""
+    parts, pending = set(), [value]
+    while pending:
+        if type(part := pending.pop()) not in SCALARS and id(part) not in parts:
+            parts.add(id(part))
+            pending += _state(part)
+    roots = [root for coroutine in coroutines for root in _outer_state(coroutine)]
+    return Snapshot(roots, function, lambda it: id(it) in parts or type(it).__module__.startswith("asyncio."))
+
+
+def _outer_state(coroutine: Any) -> list[Any]:
+    """The closure and the arguments of the outermost function of the user."""
+    while frame := getattr(coroutine, "cr_frame", None):
+        if not frame.f_globals.get("__name__", "").startswith(("orbit_sdk.", "asyncio.")):
+            code = frame.f_code
+            functions = [it for it in gc.get_referents(coroutine) if type(it) is FunctionType and it.__code__ is code]
+            return [*functions, *map(frame.f_locals.get, code.co_varnames[: code.co_argcount + code.co_kwonlyargcount])]
+        coroutine = coroutine.cr_await
+    return []
 
 
 def _state(value: Any) -> list[Any]:

@@ -269,8 +269,12 @@ class FunctionContext:
         return UUID(int=self._derive("uuid", name), version=4)
 
     def continue_as_new(self, input: object) -> NoReturn:
-        """Ends this run, and starts the next with an empty history. The function must be the whole workflow."""
-        with self._request("continue_as_new", "continue_as_new", {}, NameOptions, input) as request:
+        """Ends this run, and starts the next with an empty history. The function must be the whole workflow.
+
+        If `input` is a function without parameters, it is called for the input once the listeners are idle.
+        """
+        value = None if callable(input) else input
+        with self._request("continue_as_new", "continue_as_new", {}, NameOptions, value) as request:
             if request.scope is not self._replay.root:
                 raise ValueError("a scope cannot continue as new; return from it first")
         blocks.continue_as_new(self._replay, request, input)

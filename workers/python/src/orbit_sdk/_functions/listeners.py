@@ -136,6 +136,13 @@ class Listeners:
         """True for a step of a listener, and for a block that may have received a signal."""
         return self._has_waits(request) or bool(request.handling and request.handling.is_owned_by(request.task))
 
+    def handlers(self) -> list[Task]:
+        """The other tasks that handle a signal, or have handled one."""
+        replay = self._replay
+        scopes = [replay.root, *(it.inner for it in replay.open.values() if it.inner)]
+        tasks = (task for scope in scopes for task in scope.tasks if task is not current_task())
+        return [task for task in tasks if task.handling and not task.cancelling()]
+
     def is_ending(self, scope: Scope) -> bool:
         return bool(self._around(scope))
 
