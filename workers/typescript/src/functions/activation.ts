@@ -90,7 +90,8 @@ export class Activation implements Runnable {
       return replay;
     }
     if (!this.#update) this.#sendUpdate(replay);
-    this.#waitOrPark(replay);
+    if (!replay.needsRestart) this.#waitOrPark(replay);
+    else if (!this.#update) this.#leave("restart");
     return undefined;
   }
 
@@ -189,7 +190,7 @@ export class Activation implements Runnable {
   #report(replay: Replay, token: string, step: Step, outcome: Outcome): void {
     this.#bodies.delete(token);
     const isCurrent = replay.open.running.delete(step) && !step.hasResult && !step.isCancelled;
-    const isNext = this.#state === "running" && replay.journal.isReplayed && replay.entries.length === 0;
+    const isNext = this.#state === "running" && !replay.needsRestart && replay.journal.isReplayed && replay.entries.length === 0;
     const fits = "output" in outcome && outcome.output.length <= this.task.maxPayloadBytes;
     if (!(
       isCurrent &&
@@ -206,8 +207,8 @@ export class Activation implements Runnable {
   }
 
   /** The inline steps that may start. During a replay, those are only the late ones. */
-  #demand({ open, journal }: Replay): { count: number; only?: string[] } {
-    if (this.host.isStopping) return { count: 0 };
+  #demand({ open, journal, needsRestart }: Replay): { count: number; only?: string[] } {
+    if (this.host.isStopping || needsRestart) return { count: 0 };
     if (journal.isReplayed) return { count: Math.min(open.undispatched, MAX_DISPATCHES) };
     const only = [];
     for (const step of open.late) {

@@ -64,6 +64,9 @@ export class CarryOver {
   #search?: Search<void>;
   /** The input with which the code has continued as new in the last trial. */
   #trialInput?: string;
+  /** The steps that were open at the end of the last trial. */
+  #trialSteps = "";
+  #omitted: Step[] = [];
   #last?: Step;
   #plain?: PlainInput;
 
@@ -108,6 +111,23 @@ export class CarryOver {
     return !this.trial;
   }
 
+  /** Gives back the signal of a loser if, without it, the code requests the same steps up to now. */
+  giveBackIfIdle(wait: Step): void {
+    const { replay } = this;
+    if (!this.#records.has(wait.key)) {
+      return replay.warn(`the signal ${wait.spec.target} may be lost: ${wait.toString()} took it after losing a race`);
+    }
+    this.#search = this.#giveBackIfIdle(wait);
+    this.#advance(false);
+  }
+
+  *#giveBackIfIdle(wait: Step): Search<void> {
+    const { replay } = this;
+    if (!(yield { omitted: [wait] }) || this.#trialSteps !== openSteps(replay, [wait])) return;
+    replay.entries.push({ action: "cancel", step: wait.key, seen: 0 });
+    replay.needsRestart = true;
+  }
+
   *#continue(): Search<void> {
     const { replay } = this;
     const plain = this.#plain;
@@ -145,6 +165,7 @@ export class CarryOver {
     if (trial.hasTurn) return false;
     const isComplete = !trial.failure && trial.journal.isReplayed && trial.carryOver.#lastSeq >= this.#neededSeq;
     this.#trialInput = trial.carryOver.nextInput;
+    this.#trialSteps = openSteps(trial, this.#omitted);
     this.#advance(isComplete && trial.carryOver.nextInput === this.nextInput);
     return !this.trial;
   }
@@ -158,6 +179,7 @@ export class CarryOver {
     for (const { key } of omitted) records.delete(key);
     for (const [index, { key }] of moved.entries()) records.set(key, { ...records.get(key)!, seq: after + index + 1 });
     this.#neededSeq = after + moved.length;
+    this.#omitted = omitted;
     this.trial = this.createTrial!([...this.replay.journal.ownSteps.values(), ...records.values()]);
   }
 
@@ -187,6 +209,11 @@ export class CarryOver {
   #seq(step?: Step): number {
     return (step && this.#records.get(step.key)?.seq) ?? 0;
   }
+}
+
+function openSteps({ root }: Replay, omitted: Step[]): string {
+  const steps = [...(root.block?.open ?? [])].filter(({ key }) => !isOwnStep(key) && !omitted.some((it) => it.key === key));
+  return JSON.stringify(steps.map(({ key, spec }) => `${key} ${spec.digest}`).sort());
 }
 
 /** Only the newest can go back, or their order would change. Two that undo each other have had an effect. */

@@ -44,6 +44,8 @@ export class Losers {
   /** The waits in a branch of `ctx.race` that have lost a native race, and then taken a signal. */
   readonly #unread: Step[] = [];
   #replaced: Step[] = [];
+  /** The waits whose signal a loser may have put into an outer variable. */
+  #stored: Step[] = [];
   /** The waits whose helper had finished when their signal went back. */
   #finished: Step[] = [];
 
@@ -104,6 +106,18 @@ export class Losers {
     }
   }
 
+  /** Removes a wait whose loser has stored its signal, before the next round began to wait for it. */
+  takeOverlooked(): Step | undefined {
+    const hasRival = ({ name, spec, turn }: Step): boolean =>
+      this.replay.open.some((it) => {
+        const isSame = it.name === name && it.spec.target === spec.target && it.spec.digest === spec.digest;
+        return isSame && it.turn > turn && it.listeners > 0 && !isInLoser(it);
+      });
+    this.#stored = this.#stored.filter(isUnused);
+    const index = this.#stored.findIndex(hasRival);
+    return index < 0 ? undefined : this.#stored.splice(index, 1)[0];
+  }
+
   /** Call it before the entry that ends the block. */
   onEnd(block: Step): void {
     for (const { wait } of this.#taken) {
@@ -115,7 +129,8 @@ export class Losers {
     const { turn } = this.replay;
     const helper = helperOf(wait);
     const isMember = !!(wait.group ?? wait.strand?.group);
-    if (!(helper?.isAbandoned || isMember) || mayStore(wait)) return;
+    if (!helper?.isAbandoned && !isMember) return;
+    if (mayStore(wait)) return void (helper && this.#stored.push(wait));
     // This signal may complete a group, and so pass the earlier ones on to the loser.
     const earlier = helper ? this.#taken.filter((it) => isGathered(it.wait) && helperOf(it.wait) === helper) : [];
     for (const taken of earlier) taken.turn = turn;

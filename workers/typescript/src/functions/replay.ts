@@ -79,6 +79,8 @@ export class Replay {
   unverified?: UnverifiedEffects;
   /** The sample has left a doubt, perhaps because of an outer variable. The code does not start. */
   needsFullJournal = false;
+  /** A signal that the code has stored goes back. Only a new replay can undo its change. */
+  needsRestart = false;
   lookahead?: Lookahead;
   readonly #results = new ResultQueue();
   readonly #overlaps = new Overlaps(this);
@@ -143,7 +145,7 @@ export class Replay {
   }
 
   get hasTurn(): boolean {
-    if (this.needsFullJournal || this.failure) return false;
+    if (this.needsFullJournal || this.needsRestart || this.failure) return false;
     if (this.lookahead?.current ?? this.carryOver.trial) return true;
     if (this.hasEnded) return false;
     return this.turn === 0 || !!this.#trials?.current || !!this.#results.due(this.inserted.awaited());
@@ -201,7 +203,11 @@ export class Replay {
     if (block) this.diverged(`the retired step ${block} is still open; keep its code until it ends`);
     const overlap = this.#retiredOverlaps.open ?? (this.#hasOuterWrites && this.#retiredOverlaps.past);
     if (overlap) this.diverged(overlap);
-    if (this.failure || this.hasTurn) return;
+    const isLive = (): boolean => !(this.failure || this.hasTurn || this.needsRestart);
+    if (this.journal.isReplayed && !this.options.isTrial) {
+      for (let wait; isLive() && (wait = this.losers.takeOverlooked()); ) this.carryOver.giveBackIfIdle(wait);
+    }
+    if (!isLive()) return;
     if (!this.journal.isReplayed) this.outbox.releaseLateSteps(this.#trials);
     else if (!this.options.isTrial) {
       this.#trials = undefined;

@@ -83,6 +83,11 @@ function start(functions: Functions, task: TestTask, records: StepRecord[], opti
 }
 
 async function respond(replay: Replay): Promise<object> {
+  // A test has no `restart`.
+  if (replay.needsRestart) {
+    const message = "a loser has given its signal back, so the code is replayed";
+    return { failure: { code: "FUNCTION_INVALID", message, retryable: true } };
+  }
   while (replay.hasTurn) await new Promise<void>((resolve) => runTurn(replay, resolve));
   // Node.js reports an unhandled rejection only after the last turn.
   await setImmediate();

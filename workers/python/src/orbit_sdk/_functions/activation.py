@@ -135,7 +135,9 @@ class Activation:
             return
         if self._update is None:
             self._send_update(replay)
-        if (self._can_leave and self._session.stopping) or (self.is_idle and replay.only_sleeps and not replay.outbox):
+        if replay.needs_restart and not (self._update or replay.outbox):
+            self._leave_with("restart")
+        elif (self._can_leave and self._session.stopping) or (self.is_idle and replay.only_sleeps and not replay.outbox):
             self.leave()
         elif not (self._bodies and replay.is_only_open(next(reversed(replay.open), ""))):
             self.poll()
@@ -154,7 +156,7 @@ class Activation:
 
     def leave(self) -> None:
         assert self.replay
-        self._leave_with("restart" if self.replay.outbox else "park")
+        self._leave_with("restart" if self.replay.outbox or self.replay.needs_restart else "park")
 
     def _leave_with(self, action: str) -> None:
         assert self.replay

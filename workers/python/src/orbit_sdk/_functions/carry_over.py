@@ -94,6 +94,25 @@ class CarryOver:
         for wait in unused:
             self._replay.emit_cancel(wait)
 
+    def is_idle(self, wait: Request) -> bool:
+        """True if, without this signal, the code requests the same steps up to now."""
+        replay = self._replay
+        if not self.begin_trial or wait.key not in self._records:
+            message = "the signal %s for execution %s may be lost: %s has taken it after losing a race"
+            log.warning(message, wait.spec["target"], replay.task.execution_id, wait)
+            return False
+        records = [record for key, record in self._records.items() if key != wait.key]
+        with closing(self.begin_trial([*replay.journal.internal.values(), *records])) as trial:
+            self._run(trial)
+            is_complete = not (trial.failure or trial.is_replaying)
+            return is_complete and _open_steps(trial, wait) == _open_steps(replay, wait)
+
+    def _run(self, trial: "Replay") -> None:
+        trial.run_turn()
+        while not (trial.failure or trial.root.is_closed) and trial.results.deliver_next():
+            self._replay.loop.runs += 1  # The watchdog must see the progress.
+            trial.run_turn()
+
     def _newest_without_effect(self, waits: list[Request], unused: list[Request]) -> list[Request]:
         """Only the newest can go back, or their order would change. Two that undo each other have had an effect."""
         found: list[Request] = []
@@ -128,9 +147,11 @@ class CarryOver:
             records[wait.key] = record = copy(records[wait.key])
             record.seq = seq
         with closing(self.begin_trial([*self._replay.journal.internal.values(), *records.values()])) as trial:
-            trial.run_turn()
-            while not (trial.failure or trial.root.is_closed) and trial.results.deliver_next():
-                self._replay.loop.runs += 1  # The watchdog must see the progress.
-                trial.run_turn()
+            self._run(trial)
             is_complete = not (trial.failure or trial.is_replaying) and trial.carry_over._last_seq >= after + len(moved)
             return is_complete and trial.carry_over.next_input == self.next_input
+
+
+def _open_steps(replay: "Replay", omitted: Request) -> dict[str, object]:
+    keys = (key for key in replay.root.open_steps if key != omitted.key and not is_internal(key))
+    return {key: replay.open[key].spec.get("digest") for key in keys}

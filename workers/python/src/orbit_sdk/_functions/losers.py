@@ -58,6 +58,8 @@ class Losers:
         self._replay = replay
         self._taken: list[_Taken] = []
         self._replaced: list[Request] = []
+        # The waits whose signal a loser may have put into an outer variable.
+        self._stored: list[Request] = []
         # The losers that had finished when their signal went back, by their wait.
         self._finished: dict[Request, Task] = {}
 
@@ -83,6 +85,7 @@ class Losers:
         if not (holder := loser or member):
             return
         if any(may_write_when_resumed(it.get_coro()) for it in tasks[: tasks.index(holder) + 1]):
+            self._stored += [wait] if loser else []
             return
         # This signal may complete a `gather`, and so pass the earlier ones on to the loser.
         for taken in [it for it in self._taken if loser and it.is_gathered and loser in it.wait.lineage()]:
@@ -130,6 +133,19 @@ class Losers:
         for wait in losing:
             if (rival := _rival_of(wait, rivals)) and (not wait.recorded or "returns_signal" in wait.recorded):
                 wait.cancel_entry = replay.emit_cancel(wait, partial(is_, rival))
+
+    def find_overlooked(self) -> Request | None:
+        """A wait whose loser has stored its signal without any effect, before the next round began to wait for it."""
+        replay = self._replay
+        self._stored = [it for it in self._stored if not it.scope.is_closed]
+        for wait in list(self._stored):
+            rivals = [it for it in replay.open.values() if it.kind == "await" and it.name == wait.name]
+            if _rival_of(wait, [it for it in rivals if not loser_around(it)]):
+                self._stored.remove(wait)
+                is_finished = wait.task and wait.task.has_finished
+                if is_finished and any(it.is_abandoned for it in wait.lineage()) and replay.carry_over.is_idle(wait):
+                    return wait
+        return None
 
     def give_back_in(self, scope: Scope) -> None:
         """Precedes the entry that ends the scope. `UnreadResults` does the same for a task that is only a step."""

@@ -52,6 +52,8 @@ class Replay:
         self.unverified = UnverifiedEffects()
         # True if the sample has left a doubt. The code then does not start.
         self.needs_full_journal = False
+        # True if a signal that the code has stored goes back. Only a new replay can undo its change.
+        self.needs_restart = False
         # The finished blocks whose code runs again.
         self.entered: KnownBlocks | None = None
         # True if the code of a block has changed a variable outside it.
@@ -115,11 +117,14 @@ class Replay:
         return bool(self._long_sleeps) and not self._expected
 
     def dispatchable(self) -> set[str]:
+        if self.needs_restart:
+            return set()
         return self.undispatched & self._late if self.is_replaying else self.undispatched
 
     def is_only_open(self, key: str) -> bool:
         """True if no other result can precede that of this step."""
-        return key in self.open and len(self.open) == self.open[key].scope.depth + 1 and not self.is_replaying
+        is_live = not (self.is_replaying or self.needs_restart)
+        return is_live and key in self.open and len(self.open) == self.open[key].scope.depth + 1
 
     def receive(self, result: pb.FunctionStep) -> None:
         key = result.step
@@ -140,7 +145,10 @@ class Replay:
         if verify := self.verify_blocks:
             self.verify_blocks = None
             verify()
-        if self.needs_full_journal:
+        if self.needs_restart and self.is_mocked:
+            self.failure = Failure("FUNCTION_INVALID", "a loser has given its signal back, so the code is replayed")
+            self.failure.retryable = True
+        if self.needs_full_journal or self.needs_restart:
             return
         if self.turn == 0 and (overlap := self.journal.describe_retired_overlap(self.function._retired)):
             self.fail(overlap, "FUNCTION_DIVERGED")
@@ -157,6 +165,10 @@ class Replay:
             self._decide_skips(self._skippable)
         if self.is_replaying:
             self._release_late_steps()
+            return
+        if overlooked := self.losers.find_overlooked():
+            self.outbox.append(pb.FunctionEntry(action="cancel", step=overlooked.key, seen=0))
+            self.needs_restart = True
             return
         self.losers.review()
         self._failed_tasks.review()
