@@ -190,7 +190,8 @@ export class Activation implements Runnable {
   #report(replay: Replay, token: string, step: Step, outcome: Outcome): void {
     this.#bodies.delete(token);
     const isCurrent = replay.open.running.delete(step) && !step.hasResult && !step.isCancelled;
-    const isNext = this.#state === "running" && !replay.needsRestart && replay.journal.isReplayed && replay.entries.length === 0;
+    const isNext =
+      this.#state === "running" && !replay.needsRestart && replay.journal.isReplayed && replay.entries.length === 0;
     const fits = "output" in outcome && outcome.output.length <= this.task.maxPayloadBytes;
     if (!(
       isCurrent &&

@@ -212,7 +212,9 @@ export class CarryOver {
 }
 
 function openSteps({ root }: Replay, omitted: Step[]): string {
-  const steps = [...(root.block?.open ?? [])].filter(({ key }) => !isOwnStep(key) && !omitted.some((it) => it.key === key));
+  const steps = [...(root.block?.open ?? [])].filter(
+    ({ key }) => !isOwnStep(key) && !omitted.some((it) => it.key === key),
+  );
   return JSON.stringify(steps.map(({ key, spec }) => `${key} ${spec.digest}`).sort());
 }
 

@@ -2,7 +2,9 @@
 import type { HistoryEvent } from "../execution.js";
 import { stringify } from "../json.js";
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
-import { blocksAround } from "./finished-blocks.js";
+import { blocksAround, namePath } from "./finished-blocks.js";
+import { isOwnStep, nameOf, specOf } from "./journal.js";
+import { overlapKey } from "./overlaps.js";
 
 const ATTEMPT_END = /^Step(Succeeded|Failed|Cancelled|Suspended|AttemptFailed|AttemptUncertain)$/;
 
@@ -31,10 +33,14 @@ export class FunctionHistory {
   readonly #closed = new Set<string>();
   readonly #unknown = new Set<string>();
   readonly #inFlight = new Set<string>();
+  /** The `seq` at which each step was added, and for each name path that of its newest signal. */
+  readonly #added = new Map<string, number>();
+  readonly #signals = new Map<string, { wait: string; seq: number }>();
 
   add(event: StepEvent): void {
     const { step = "", type } = event;
     this.#trackOutcome(step, event);
+    this.#trackOverlap(step, event);
     if (type === "StepAdded") this.#steps.set(step, { step, spec: stringify(event.spec), seq: 0 });
     else if (type === "StepScheduled" && /\.@\d+$/.test(step)) this.#onActivation(parentOf(step), event);
     else if (["StepSucceeded", "StepFailed", "StepSkipped"].includes(type)) this.#onResult(step, event);
@@ -73,6 +79,21 @@ export class FunctionHistory {
       if (type === "StepSucceeded") this.#unknown.delete(step);
       else if (isStopped || unknown || type === "StepAttemptUncertain") this.#unknown.add(step);
     }
+  }
+
+  /** Adds the records of `Overlaps` that an older SDK has not made. */
+  #trackOverlap(step: string, { type, seq }: StepEvent): void {
+    if (type === "StepAdded" && !isOwnStep(step)) this.#added.set(step, seq);
+    const added = type === "StepSucceeded" && this.#added.get(step);
+    if (!added) return;
+    const [scope, name] = [parentOf(step), nameOf(step)];
+    const kindOf = (key: string): string => specOf(this.#steps.get(key) ?? { step: key, seq: 0 }).kind;
+    const waits = [...this.#signals.values()].filter((it) => it.seq > added && nameOf(it.wait) !== name);
+    if (kindOf(scope) !== "race" && waits.some(({ wait }) => !blocksAround(wait).includes(step))) {
+      const key = overlapKey(scope, name);
+      if (!this.#steps.has(key)) this.#steps.set(key, { step: key, spec: '{"kind":"value"}', seq: 0 });
+    }
+    if (kindOf(step) === "await") this.#signals.set(namePath(step), { wait: step, seq });
   }
 
   /** The first activation has the input and the seed, but in a rerun no queue. A migration can change the version. */

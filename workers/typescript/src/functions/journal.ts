@@ -1,5 +1,7 @@
+import type { IdentityOptions } from "./context.js";
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
-import type { Spec } from "./spec.js";
+import { hash, keyText, type Spec } from "./spec.js";
+import type { Step } from "./step.js";
 
 export const BLOCKS = ["scope", "race", "repeat"];
 
@@ -72,6 +74,22 @@ export class Journal {
 
   has(key: string): boolean {
     return this.#records.has(key);
+  }
+
+  /** Returns the key of a step. `isFormer` means that the code accepts another recorded input. */
+  identify(parent: Step, name: string, options: IdentityOptions): { key: string; isFormer: boolean } {
+    const { was } = options;
+    const hashed = options.key === undefined ? undefined : `k${hash(keyText(options.key, "key"))}`;
+    if (hashed && parent.count(`${name}@${hashed}`) > 1) {
+      throw new Error(`the key "${options.key}" is repeated; each use of a name in a scope needs its own key`);
+    }
+    const key = `${parent.key}.${name}@${hashed ?? parent.count(name)}`;
+    if (was === undefined || was === name || this.has(key)) return { key, isFormer: was === name };
+    // Other steps may still have the former name, so it is counted only if it matches.
+    const former = hashed ? `${parent.key}.${was}@${hashed}` : parent.nextKey(was);
+    if (!this.has(former)) return { key, isFormer: false };
+    parent.count(hashed ? `${was}@${hashed}` : was);
+    return { key: former, isFormer: true };
   }
 
   /** True if the code has requested every recorded step inside a block. */

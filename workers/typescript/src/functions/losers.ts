@@ -48,6 +48,8 @@ export class Losers {
   #stored: Step[] = [];
   /** The waits whose helper had finished when their signal went back. */
   #finished: Step[] = [];
+  /** For some of those, the group inside a helper that has counted the signal. */
+  readonly #stalled = new WeakMap<Step, Strand>();
 
   constructor(private readonly replay: Replay) {}
 
@@ -69,7 +71,7 @@ export class Losers {
   /** Call it at the end of each turn. */
   resumeAwaited(): void {
     const isLive = (wait: Step): boolean => !!wait.parent!.block && !wait.isCancelled;
-    const awaited = this.#finished.find((wait) => !isAbandoned(wait));
+    const awaited = this.#finished.find((wait) => !isAbandoned(wait) || this.#stalled.get(wait)?.isSettled);
     this.#finished = this.#finished.filter(isLive);
     if (awaited) {
       const message = `the code awaits a loser whose ${awaited.toString()} has given its signal back, so it is replayed`;
@@ -101,7 +103,7 @@ export class Losers {
       signals.takeBack(wait, outbox.first);
     }
     for (const wait of waits) {
-      const rival = !wait.keepsSignal && isInLoser(wait) && rivalOf(wait);
+      const rival = !wait.keepsSignal && !wait.isStopping && isInLoser(wait) && rivalOf(wait);
       if (rival) signals.cancel(wait, rival);
     }
   }
@@ -142,6 +144,7 @@ export class Losers {
   #stall(wait: Step): void {
     const { open, signals, outbox } = this.replay;
     const group = pendingGroupOf(wait)!;
+    if (helperOf(wait) !== group) this.#stalled.set(wait, group);
     for (const other of open.filter((it) => it.spec.kind === "await" && !it.isStopping && !it.keepsSignal)) {
       if (!other.hasResult && dependentsOf(other).includes(group)) signals.cancel(other, outbox.first);
     }
@@ -180,5 +183,8 @@ function mayStore(step: Step): boolean {
   const callbacks = lineage.flatMap(({ callback }) => callback ?? []);
   const functions = places.slice(0, lineage.filter((it) => !groups.has(it)).length - callbacks.length).map(functionAt);
   const top = lineage.at(-1);
-  return (!!top?.loss && top.loss.member !== top) || [...callbacks, ...functions].some((code) => !code || writesOuterVariable(code));
+  return (
+    (!!top?.loss && top.loss.member !== top) ||
+    [...callbacks, ...functions].some((code) => !code || writesOuterVariable(code))
+  );
 }

@@ -10,7 +10,12 @@ type Code = { replay: Replay; step: Step };
 type Combinator = (members: unknown) => unknown;
 
 /** The outcomes of a member that decide the result. */
-const DECISIVE: Record<string, Outcome[]> = { race: ["fulfilled", "rejected"], any: ["fulfilled"], all: ["rejected"], allSettled: [] };
+const DECISIVE: Record<string, Outcome[]> = {
+  race: ["fulfilled", "rejected"],
+  any: ["fulfilled"],
+  all: ["rejected"],
+  allSettled: [],
+};
 let isInstalled = false;
 
 export function areLosersKnown(): boolean {

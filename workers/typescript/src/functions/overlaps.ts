@@ -11,7 +11,7 @@ import type { Step } from "./step.js";
 
 const OVERLAP = "signal_overlap";
 
-const overlapKey = (scope: string, name: string): string => `${scope}.${OVERLAP}@g${hash(name)}`;
+export const overlapKey = (scope: string, name: string): string => `${scope}.${OVERLAP}@g${hash(name)}`;
 
 /** Finds a retired step during which other code has received a signal, unless its block is retired too. */
 export function retiredOverlap(records: readonly StepRecord[], retired: readonly string[] = []): string | undefined {
@@ -59,6 +59,14 @@ export class Overlaps {
 
 /** False if retiring `step` removes `other` too, or both handle one signal. */
 function areApart(step: Step, other: Step): boolean {
+  if (isTimerOf(step, other)) return false;
   const isSameHandling = other.spec.kind !== "await" && other.handling === step.handling;
   return !(isSameHandling || nameOf(other.key) === nameOf(step.key) || other.chain().includes(step));
+}
+
+/** True for a sleep that began with a block around `other`, as its timeout, if that block changes nothing outside. */
+function isTimerOf({ spec, parent, turn }: Step, other: Step): boolean {
+  const blocks = other.parent!.chain();
+  const isBeside = blocks.some((block) => block.parent === parent && block.turn === turn);
+  return spec.kind === "sleep" && isBeside && !blocks.some((block) => block.writesOuterVariable);
 }

@@ -50,7 +50,7 @@ export class Strand {
   /** Like `lineage`, but it also passes from the member of a combinator to its result. */
   dependents(): Strand[] {
     const strands: Strand[] = [this];
-    for (let it = strands[0]!; !it.loss; ) {
+    for (let it = strands[0]!; !it.loss;) {
       const next = it.group?.isOnlyUse() ? it.group.result : it.uses > 0 && it.caller;
       if (!next || strands.includes(next)) break;
       strands.push((it = next));

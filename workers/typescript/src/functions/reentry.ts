@@ -86,3 +86,9 @@ export function omittedSteps(path: string, records: readonly StepRecord[]): numb
   for (const count of lastIterations.values()) blocks += count;
   return blocks * Math.max(1, records.filter(({ step }) => parentOf(step) !== path).length);
 }
+
+/** A block without steps can change an outer variable too. It then has no build. */
+export function mayHideOuterWrites(records: readonly StepRecord[]): boolean {
+  const hasBlock = records.some((record) => record.seq && BLOCKS.includes(specOf(record).kind));
+  return hasBlock && records.some((record) => !specOf(record).build_id);
+}

@@ -30,13 +30,13 @@ import { Outbox, SKIPPED } from "./outbox.js";
 import { Overlaps, retiredOverlap } from "./overlaps.js";
 import { asMain, calledBy, followPromises, stopFollowingPromises } from "./promise-graph.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
-import { Reentry } from "./reentry.js";
+import { mayHideOuterWrites, Reentry } from "./reentry.js";
 import { followRejectionListeners } from "./rejections.js";
 import type { ReplayOptions } from "./replay-options.js";
 import { ResultQueue } from "./result-queue.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
 import { writesOuterVariable } from "./source-text.js";
-import { hash, keyText, matchesWithoutNulls, type Spec, withinLimit } from "./spec.js";
+import { matchesWithoutNulls, type Spec, withinLimit } from "./spec.js";
 import { Step } from "./step.js";
 import { maxRounds, Trials } from "./trials.js";
 import { COLLECTED, isInCollectingBranch, UnusedSignals } from "./unused-signals.js";
@@ -198,14 +198,15 @@ export class Replay {
     const duplication = this.#trials?.endTurn();
     if (duplication) this.diverged(duplication);
     const trials = this.#trials;
-    if (!trials?.current) this.inserted.decide(trials ? (step) => trials.hasPassed(step) : (this.options.hasPassed ?? isPrompt));
+    if (!trials?.current)
+      this.inserted.decide(trials ? (step) => trials.hasPassed(step) : (this.options.hasPassed ?? isPrompt));
     const block = this.journal.openRetiredBlock;
     if (block) this.diverged(`the retired step ${block} is still open; keep its code until it ends`);
     const overlap = this.#retiredOverlaps.open ?? (this.#hasOuterWrites && this.#retiredOverlaps.past);
     if (overlap) this.diverged(overlap);
     const isLive = (): boolean => !(this.failure || this.hasTurn || this.needsRestart);
     if (this.journal.isReplayed && !this.options.isTrial) {
-      for (let wait; isLive() && (wait = this.losers.takeOverlooked()); ) this.carryOver.giveBackIfIdle(wait);
+      for (let wait; isLive() && (wait = this.losers.takeOverlooked());) this.carryOver.giveBackIfIdle(wait);
     }
     if (!isLive()) return;
     if (!this.journal.isReplayed) this.outbox.releaseLateSteps(this.#trials);
@@ -255,7 +256,7 @@ export class Replay {
 
   /** Matches a step with its record, or adds it. */
   request(parent: Step, name: string, request: StepRequest, options: IdentityOptions = {}): Step {
-    const { key, isFormer } = this.#identify(parent, name, options);
+    const { key, isFormer } = this.journal.identify(parent, name, options);
     const { spec, payload, inline } = request;
     const step = Object.assign(new Step(key, spec, parent), { was: options.was, name, inline });
     const record = this.journal.take(key);
@@ -411,21 +412,6 @@ export class Replay {
     return definition.handler(input, createContext(this));
   }
 
-  #identify(parent: Step, name: string, options: IdentityOptions): { key: string; isFormer: boolean } {
-    const { was } = options;
-    const hashed = options.key === undefined ? undefined : `k${hash(keyText(options.key, "key"))}`;
-    if (hashed && parent.count(`${name}@${hashed}`) > 1) {
-      throw new Error(`the key "${options.key}" is repeated; each use of a name in a scope needs its own key`);
-    }
-    const key = `${parent.key}.${name}@${hashed ?? parent.count(name)}`;
-    if (was === undefined || was === name || this.journal.has(key)) return { key, isFormer: was === name };
-    // Other steps may still have the former name, so it is counted only if it matches.
-    const former = hashed ? `${parent.key}.${was}@${hashed}` : parent.nextKey(was);
-    if (!this.journal.has(former)) return { key, isFormer: false };
-    parent.count(hashed ? `${was}@${hashed}` : was);
-    return { key: former, isFormer: true };
-  }
-
   #compare(step: Step, recorded: Spec, { input, isFormer }: { input?: string; isFormer: boolean }): void {
     const { key, spec, name } = step;
     spec.source = recorded.source;
@@ -504,12 +490,6 @@ export class Replay {
     this.failure ??= failure;
     this.onFailure();
   }
-}
-
-/** A block without steps can change an outer variable too. It then has no build. */
-function mayHideOuterWrites(records: readonly StepRecord[]): boolean {
-  const hasBlock = records.some((record) => record.seq && BLOCKS.includes(specOf(record).kind));
-  return hasBlock && records.some((record) => !specOf(record).build_id);
 }
 
 /** Published values and attributes have no effect, and a property that is null says no more than an absent one. */

@@ -137,7 +137,9 @@ class Activation:
             self._send_update(replay)
         if replay.needs_restart and not (self._update or replay.outbox):
             self._leave_with("restart")
-        elif (self._can_leave and self._session.stopping) or (self.is_idle and replay.only_sleeps and not replay.outbox):
+        elif (self._can_leave and self._session.stopping) or (
+            self.is_idle and replay.only_sleeps and not replay.outbox
+        ):
             self.leave()
         elif not (self._bodies and replay.is_only_open(next(reversed(replay.open), ""))):
             self.poll()

@@ -1,9 +1,10 @@
 """The code that runs inside a function, scope, race or repeat."""
 
+import inspect
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from types import UnionType
-from typing import Any, Union, get_args, get_origin
+from typing import Any, TypeGuard, Union, get_args, get_origin
 
 from .. import _failures, _json, _messages
 from .._errors import Failure
@@ -45,9 +46,14 @@ def _return_entry(replay: Replay, scope: Scope, value: Any) -> pb.FunctionEntry 
         return None
 
 
+def is_function(input: object) -> TypeGuard[Callable[[], object]]:
+    """False for a value that merely has a `__call__`."""
+    return inspect.isroutine(input) or isinstance(input, partial)
+
+
 def continue_as_new(replay: Replay, request: Request, input: object) -> None:
     turn = replay.turn
-    may_be_stale = not (callable(input) or input is None or replay.is_trial)
+    may_be_stale = not (is_function(input) or input is None or replay.is_trial)
     listeners = [it.get_coro() for it in replay.listeners.handlers()] if may_be_stale else []
     state = captured.snapshot_beside(input, listeners, replay.function.code) if listeners else None
 
@@ -61,7 +67,7 @@ def continue_as_new(replay: Replay, request: Request, input: object) -> None:
             )
             return None
         try:
-            value = input() if callable(input) else input
+            value = input() if is_function(input) else input
         except (Exception, Abort) as error:  # noqa: BLE001 - it is the user's code
             replay.on_bug(error)
             return None

@@ -60,7 +60,8 @@ class Snapshot:
                 pending += members
                 size += len(members)
                 is_small = len(self._members) <= MAX_OBJECTS and size <= MAX_MEMBERS
-                self._is_complete = is_small and not _hides_state(type(value))
+                kind: type = type(value)
+                self._is_complete = is_small and not _hides_state(kind)
 
     def has_changed(self) -> bool:
         return not (self._is_complete and all(_are_same(before, _state(value)) for value, before in self._members))

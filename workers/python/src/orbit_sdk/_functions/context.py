@@ -273,7 +273,7 @@ class FunctionContext:
 
         If `input` is a function without parameters, it is called for the input once the listeners are idle.
         """
-        value = None if callable(input) else input
+        value = None if blocks.is_function(input) else input
         with self._request("continue_as_new", "continue_as_new", {}, NameOptions, value) as request:
             if request.scope is not self._replay.root:
                 raise ValueError("a scope cannot continue as new; return from it first")

@@ -131,6 +131,12 @@ class UnverifiedEffects:
         for trait in traits if effect.change else [*traits, name]:
             self._index[trait].setdefault(path, effect)
 
+    def add_accepted(self, request: Request, recorded: dict[str, Any]) -> None:
+        """`was` has accepted another input, so the recorded call may now be elsewhere."""
+        effect = RecordedEffect(request.key, recorded, is_in_retired_block=False, new_name=request.name)
+        effect.change = "input or target"
+        self.add(effect)
+
     def describe_conflict(self, new: Request, *, is_late: bool = False) -> str | None:
         """A late step shows that the code has changed, so it needs no resemblance to an unreached effect."""
         if not self.effects or new.kind not in EFFECTS:

@@ -6,7 +6,8 @@ from typing import Any
 
 from .. import _json
 from .._gen import worker_pb2 as pb
-from .names import blocks_around
+from .journal import overlap_key
+from .names import blocks_around, is_internal, name_of, name_path
 
 ATTEMPT_ENDS = {
     "StepSucceeded",
@@ -26,11 +27,15 @@ class History:
         self._results: dict[str, pb.FunctionStep] = {}
         self._unknown: set[str] = set()
         self._in_flight: set[str] = set()
+        # The `seq` at which each step was added, and for each name path that of its newest signal.
+        self._added: dict[str, int] = {}
+        self._signals: dict[str, tuple[str, int]] = {}
 
     def apply(self, event: dict[str, Any]) -> None:
         kind, key = event["type"], event.get("step", "")
         scope, _, segment = key.rpartition(".")
         self._track_outcome(kind, key, event)
+        self._track_overlap(kind, key, event)
         if kind == "StepAdded":
             self._specs[scope][key] = event["spec"]
         elif kind == "StepScheduled" and segment.startswith("@"):
@@ -67,6 +72,19 @@ class History:
                 self._unknown.add(key)
             if is_child and kind == "StepFailed":
                 self._unknown.add(key)
+
+    def _track_overlap(self, kind: str, key: str, event: dict[str, Any]) -> None:
+        """Adds the records of `Overlaps` that an older SDK has not made."""
+        scope, name = key.rpartition(".")[0], name_of(key)
+        if kind == "StepAdded" and not is_internal(key):
+            self._added[key] = event["seq"]
+        elif kind == "StepSucceeded" and (added := self._added.pop(key, None)):
+            is_raced = self._specs.get(scope.rpartition(".")[0], {}).get(scope, {}).get("kind") == "race"
+            waits = (wait for wait, seq in self._signals.values() if seq > added and name_of(wait) != name)
+            if not is_raced and any(key not in blocks_around(wait) for wait in waits):
+                self._specs[scope].setdefault(overlap_key(scope, name), {"kind": "value"})
+            if self._specs[scope][key]["kind"] == "await":
+                self._signals[name_path(key)] = key, event["seq"]
 
     def _activate(self, path: str, event: dict[str, Any]) -> None:
         if path not in self._tasks:

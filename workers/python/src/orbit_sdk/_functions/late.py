@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from .background import WAITS
-from .journal import BLOCKS
+from .journal import BLOCKS, SKIPPED
 from .step import Request
 
 if TYPE_CHECKING:
@@ -29,6 +29,8 @@ class InsertedSteps:
         self._open: dict[str, Request] = {}
         # The late steps that the code has requested in this turn of the replay, and that have no record.
         self.undecided: list[Request] = []
+        # The new steps with late="skip" that are not yet added.
+        self.skippable: list[Request] = []
         # True if the run has passed this step. A trial has to guess.
         self.has_passed: Callable[[Request], bool] = is_prompt
 
@@ -36,14 +38,26 @@ class InsertedSteps:
         if recorded.get("source", "").endswith(MARK):
             self._open[request.key] = request
 
-    def take_passed(self) -> list[Request]:
-        """Runs when the code is blocked. Returns the steps that it has inserted."""
+    def insert_passed(self) -> None:
+        """Runs when the code is blocked."""
         requests, self.undecided = self.undecided, []
-        passed = [it for it in requests if self._replay.is_replaying and not it.is_forgotten and self.has_passed(it)]
+        passed = [it for it in requests if self._replay.is_replaying and self._is_passed(it)]
         for request in passed:
             request.spec["source"] += MARK
             self._open[request.key] = request
-        return passed
+        self._replay.amend(set(passed))
+        self.decide_skips([it for it in passed if it.late == "skip"])
+
+    def decide_skips(self, requests: list[Request]) -> None:
+        """A run has passed a new step if the code is blocked while recorded steps remain."""
+        decided = set(requests)
+        self.skippable = [it for it in self.skippable if it not in decided]
+        for request in requests:
+            if self._replay.is_replaying:
+                request.is_skipped, request.input = True, b"null"
+                request.spec = {"kind": "value", "digest": SKIPPED, "source": request.spec["source"]}
+            if request.key in self._replay.open:
+                self._replay.add(request)
 
     def discard(self, key: str) -> bool:
         """True if the step was inserted."""
@@ -55,6 +69,10 @@ class InsertedSteps:
             return set()
         active = [it for it in self._open.values() if self._can_progress(it)]
         return {it.key for it in active} - {scope.key for it in active for scope in it.scope.chain()}
+
+    def _is_passed(self, request: Request) -> bool:
+        self._replay.loop.runs += 1  # The watchdog must see the progress of the trials.
+        return not request.is_forgotten and self.has_passed(request)
 
     def _can_progress(self, request: Request) -> bool:
         """False for a block whose code waits for other code, as at a lock."""

@@ -232,7 +232,7 @@ class RacedGather(Gather):  # type: ignore[misc]
         while pending:
             if isinstance(member := pending.pop(), Task):
                 yield member
-            elif isinstance(member, Gather):
+            elif type(member) in (Gather, RacedGather):
                 pending += member._children
 
     def _note_read(self) -> None:

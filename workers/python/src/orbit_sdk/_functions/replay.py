@@ -18,7 +18,7 @@ from . import background, journal, waiting
 from .captured import Snapshot, may_write_outside
 from .carry_over import CarryOver
 from .definition import Function
-from .finished_blocks import KnownBlocks, RecordedEffect, UnverifiedEffects, has_changed
+from .finished_blocks import KnownBlocks, UnverifiedEffects, has_changed
 from .gate import Gate, Pending
 from .journal import SKIPPED, Journal, difference
 from .late import InsertedSteps
@@ -28,7 +28,7 @@ from .losers import Losers
 from .names import blocks_around, name_path
 from .overlaps import Overlaps
 from .results import Results
-from .signals import COLLECTED, Signals
+from .signals import COLLECTED, Signals, is_collected
 from .step import Abort, Request, source_line
 from .trials import Trials
 from .unread import UnreadResults
@@ -102,9 +102,8 @@ class Replay:
         self._late: set[str] = set()
         # The open scopes by their path of names. A sample has only the newest of each.
         self._scope_paths: Counter[str] = Counter()
-        # Entries, and steps with late="skip", that wait until the code is blocked after the end of the replay.
+        # Entries that wait until the code is blocked after the end of the replay.
         self._held = [Pending(pb.FunctionEntry(action="cancel", step=key, seen=0)) for key in self.journal.to_cancel]
-        self._skippable: list[Request] = []
         if block := self.journal.open_retired_block:
             self.fail(f"the retired step {block} is still open; keep its code until it ends", "FUNCTION_DIVERGED")
 
@@ -150,19 +149,20 @@ class Replay:
             self.failure.retryable = True
         if self.needs_full_journal or self.needs_restart:
             return
-        if self.turn == 0 and (overlap := self.journal.describe_retired_overlap(self.function._retired)):
+        is_first = self.turn == 0 and not self.is_trial
+        if is_first and (overlap := self.journal.describe_retired_overlap(self.function._retired)):
             self.fail(overlap, "FUNCTION_DIVERGED")
         while True:
             self.run_turn()
             if self.failure or (self.is_trial and not self.is_replaying):
                 return
             if self.inserted.undecided:
-                self._insert_late_steps()
+                self.inserted.insert_passed()
             if self.results.deliver_next():
                 continue
-            if not self._skippable or self.inserted.awaited():
+            if not self.inserted.skippable or self.inserted.awaited():
                 break
-            self._decide_skips(self._skippable)
+            self.inserted.decide_skips(self.inserted.skippable)
         if self.is_replaying:
             self._release_late_steps()
             return
@@ -244,9 +244,9 @@ class Replay:
             self._resume(request, recorded)
         elif request.late and self.is_replaying and not scope.is_new:
             self.inserted.undecided.append(request)
-            (self._skippable.append if request.late == "skip" else self._add)(request)
+            (self.inserted.skippable.append if request.late == "skip" else self.add)(request)
         else:
-            self._add(request)
+            self.add(request)
 
     def open_internal(self, request: Request) -> None:
         """Opens an inline step that the SDK has added for itself."""
@@ -346,7 +346,7 @@ class Replay:
     def _resume(self, request: Request, recorded: dict[str, Any]) -> None:
         self.note_recorded(request, recorded)
         if request.accepts_recorded and has_changed(request, recorded):
-            self._guard(request, recorded)
+            self.unverified.add_accepted(request, recorded)
         # These values are no effects. In a test the code is unchanged, so another value shows a broken rule.
         request.accepts_recorded |= request.kind in ("publish", "attributes") and not self.is_mocked
         is_compared = not (request.is_skipped or request.kind == "iteration")
@@ -358,15 +358,7 @@ class Replay:
         else:
             self.begin(request, recorded)
 
-    def _guard(self, request: Request, recorded: dict[str, Any]) -> None:
-        """`was` has accepted another input, so the recorded call may now be elsewhere."""
-        self.unverified.add(
-            RecordedEffect(
-                request.key, recorded, is_in_retired_block=False, change="input or target", new_name=request.name
-            )
-        )
-
-    def _add(self, request: Request) -> None:
+    def add(self, request: Request) -> None:
         message = self.journal.retired_waits.describe_conflict(request) or self.unverified.describe_conflict(request)
         if message := message or self.journal.describe_reordering(request):
             self.fail(message, "FUNCTION_DIVERGED")
@@ -411,27 +403,15 @@ class Replay:
             self._scope_paths[name_path(scope.key)] += 1
             scope.snapshot = Snapshot(body, self.function.code)
 
-    def _insert_late_steps(self) -> None:
-        passed = set(self.inserted.take_passed())
+    def amend(self, requests: set[Request]) -> None:
+        """Takes over a change in the specs of steps that are not recorded yet."""
         for it in self._held:
-            if it.request in passed:
+            if it.request and it.request in requests:
                 it.entry.spec = _json.encode(it.request.spec)
-        self._decide_skips([it for it in self._skippable if it in passed])
-
-    def _decide_skips(self, requests: list[Request]) -> None:
-        """A run has passed a new step if the code is blocked while recorded steps remain."""
-        decided = set(requests)
-        self._skippable = [it for it in self._skippable if it not in decided]
-        for request in requests:
-            if self.is_replaying:
-                request.is_skipped, request.input = True, b"null"
-                request.spec = {"kind": "value", "digest": SKIPPED, "source": request.spec["source"]}
-            if request.key in self.open:
-                self._add(request)
 
     def is_added(self, request: Request) -> bool:
         """False for a late step that may yet be skipped."""
-        return request not in self._skippable
+        return request not in self.inserted.skippable
 
     def cancel(self, request: Request) -> None:
         self.signals.note_stop(request)
@@ -474,7 +454,7 @@ class Replay:
         if not self.is_void(scope):
             # Earlier code has received the results of the retired steps.
             entry.seen = max(self.results.seen, self.journal.last_retired_result)
-            if request and request.kind == "await" and entry.action == "add" and _is_collected(request):
+            if request and request.kind == "await" and entry.action == "add" and is_collected(request):
                 entry.ClearField("seen")
             follows = tuple(self.gate.just_cancelled) if request else ()
             self._held.append(Pending(entry, (request or scope).late_root, request, follows))
@@ -514,10 +494,3 @@ class Replay:
             self._scope_paths -= Counter([name_path(scope.key)])
             self.has_outer_writes = self.has_outer_writes or scope.snapshot.has_changed()
             scope.snapshot = None
-
-
-def _is_collected(wait: Request) -> bool:
-    """A race may stop a branch just after it has stored a signal outside. That signal must not arrive again."""
-    scopes = list(wait.scope.chain())
-    races = [index for index, scope in enumerate(scopes) if scope.kind == "race"]
-    return bool(races) and any(scope.may_collect for scope in scopes[: races[-1]])

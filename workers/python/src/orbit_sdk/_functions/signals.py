@@ -89,3 +89,10 @@ def is_competing(wait: Request) -> bool:
     while task and not task.is_raced:
         task = task.parent
     return task is not None
+
+
+def is_collected(wait: Request) -> bool:
+    """A race may stop a branch just after it has stored a signal outside. That signal must not arrive again."""
+    scopes = list(wait.scope.chain())
+    races = [index for index, scope in enumerate(scopes) if scope.kind == "race"]
+    return bool(races) and any(scope.may_collect for scope in scopes[: races[-1]])
