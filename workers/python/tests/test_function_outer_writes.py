@@ -1,6 +1,7 @@
 """Finished blocks that have changed an outer variable."""
 
 from contextlib import suppress
+from functools import partial
 
 import pytest
 from function_support import event
@@ -63,3 +64,41 @@ async def test_stopped_block_ends_at_its_last_recorded_step(app, stop, kind, cap
     await event(app.execution, "StepClosing", block)
     assert await app.resume(code, ITEM, CLOSE, worker=app.worker(max_idle_functions=0)) == [[7], [7]]
     assert "may be lost" not in caplog.text
+
+
+def rows(count):
+    items = [{"paid": 0} for _ in range(count)]
+    return lambda: items[count // 2].update(paid=items[count // 2]["paid"] + 1), lambda: items[count // 2]["paid"]
+
+
+def stock(count):
+    items = dict.fromkeys(range(count), 0)
+    return lambda: items.update({count - 1: items[count - 1] + 1}), lambda: items[count - 1]
+
+
+def iterator(count):
+    numbers = iter(range(count))
+    return lambda: next(numbers), lambda: next(numbers)
+
+
+def bound_method(_):
+    items = []
+    return partial(items.append, 1), lambda: len(items)
+
+
+@pytest.mark.parametrize(
+    ("state", "size"), [(rows, 300), (rows, 6000), (stock, 300), (stock, 6000), (iterator, 9), (bound_method, 0)]
+)
+async def test_change_of_large_or_hidden_state_survives_a_replay(app, state, size):
+    async def code(_, ctx):
+        async def body():
+            await ctx.now()
+            change()
+
+        change, read = state(size)
+        for _ in range(3):
+            await ctx.scope("one", body)
+            await ctx.sleep("pause", 0.05)
+        return read()
+
+    assert await app.run(code, worker=app.worker(max_idle_functions=0)) == 3

@@ -21,9 +21,9 @@ from orbit_sdk._gen import worker_pb2 as pb
 class Run:
     """Records entries like a node, and resolves the steps that a test chooses."""
 
-    def __init__(self, code):
+    def __init__(self, code, **options):
         self.steps, self.seq, self.output, self.replay = {}, 0, None, None
-        self.activate(code)
+        self.activate(code, **options)
 
     def activate(self, code, **options):
         if self.replay:
