@@ -17,6 +17,7 @@
 //	ending.go, unhandled.go the end of a block, and work that the code leaves behind
 //	signals.go              signals that go back to the buffer
 //	carry_over.go           signals that pass to the next run
+//	inserted.go             the place of a late step's result
 //	late.go, past.go        trials for late steps and for finished blocks
 //	moves.go, divergence.go effects that may have moved, and the messages for changed code
 //	history.go              journals from the events of a run

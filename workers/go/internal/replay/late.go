@@ -27,14 +27,18 @@ func (t *lateTrials) onDelivery(step *Step, result *Record) {
 }
 
 // mayRunLate requires a late block to replay its own steps first, or a renamed one would run again.
-func (r *Replay) mayRunLate(step *Step) bool {
+func (r *Replay) mayRunLate(step *Step, inserted []*Step) bool {
+	if len(inserted) > 0 && !slices.ContainsFunc(inserted, step.isInside) {
+		return false
+	}
 	return step.lateRoot != nil && r.journal.isReplayedBelow(step.lateRoot.key)
 }
 
 // awaitedLateRoots returns the late steps and blocks that the code waits for, and that may continue.
 func (r *Replay) awaitedLateRoots() (roots []*Step) {
+	inserted := r.awaitedInserted()
 	for _, step := range r.open.late.sorted() {
-		if r.mayRunLate(step) {
+		if r.mayRunLate(step, inserted) {
 			roots = append(roots, step.lateRoot)
 		}
 	}
@@ -48,10 +52,11 @@ func (r *Replay) releaseLateSteps() {
 		return
 	}
 	var others []item
+	inserted := r.awaitedInserted()
 	for _, it := range r.outbox.withheld {
 		step := it.step
 		switch {
-		case !r.mayRunLate(step):
+		case !r.mayRunLate(step, inserted):
 			others = append(others, it)
 		case step.isInSkipped():
 		case it.entry.Action == "add" && step.maySkip:
@@ -81,16 +86,17 @@ func (r *Replay) passesLateTrial(late *Step) bool {
 		r.late.covered = map[string]bool{}
 	}
 	r.late.covered[late.key] = true
-	if reason := r.runLateTrial(); reason != "" {
+	if reason := r.runLateTrial(""); reason != "" {
 		r.diverged(duplication(late, reason))
 	}
 	return r.Fault() == nil
 }
 
-// runLateTrial returns the reason why the trial has failed, if it has.
-func (r *Replay) runLateTrial() string {
+// runLateTrial returns the reason why the trial has failed, if it has. The withheld step gets no result in it.
+func (r *Replay) runLateTrial(withheld string) string {
 	trial := r.newTrial(r.records, r.past)
 	defer trial.Close()
+	trial.inserted.passed, trial.inserted.withheld = r.inserted.passed, withheld
 	for range maxRounds(r.records) {
 		for trial.HasTurn() && (trial.turn == 0 || !trial.journal.isReplayed()) {
 			trial.runTurn()
@@ -101,12 +107,14 @@ func (r *Replay) runLateTrial() string {
 		if trial.journal.isReplayed() {
 			return ""
 		}
-		roots := trial.awaitedLateRoots()
+		roots := slices.DeleteFunc(trial.awaitedLateRoots(), func(s *Step) bool { return s.key == withheld })
 		if len(roots) == 0 {
 			return trial.omission()
 		}
 		for _, step := range roots {
-			r.late.covered[step.key] = true
+			if withheld == "" {
+				r.late.covered[step.key] = true
+			}
 			result := r.late.results[step.key]
 			if step.isSkipped = result == nil; step.isSkipped {
 				result = &Record{Step: step.key}

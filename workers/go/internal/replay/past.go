@@ -71,7 +71,13 @@ func (p *past) givesNull(step *Step, trial *blockTrial) bool {
 }
 
 // nullRank follows the results in the step's block, so that it wins no race, and precedes what stopped the block.
-func (p *past) nullRank(key string) float64 { return float64(p.lastResults[ParentOf(key)]) + 0.5 }
+// A late step has its result at once.
+func (p *past) nullRank(step *Step) float64 {
+	if step.lateRoot == step && step.isPrompt() {
+		return promptRank
+	}
+	return float64(p.lastResults[step.parent.key]) + 0.5
+}
 
 // blockTrial is a replay that enters the finished blocks, to find an effect that has left its block or has moved into
 // one. An error stops only the coroutine that has it.
@@ -87,6 +93,13 @@ type blockTrial struct {
 	unrecorded map[string]map[string]int
 	// passed has the undeclared new steps for which a succeeded block has waited.
 	passed []*Step
+	// lateRequests has the last request for each name path of late steps.
+	lateRequests map[string]moment
+}
+
+type moment struct {
+	seen uint64
+	turn int
 }
 
 // verifyFinishedBlocks runs the trial. If the code matches the journal in it, the replay enters the blocks too.
@@ -115,7 +128,7 @@ func (r *Replay) verifyFinishedBlocks(inner []*Record) {
 func newBlockTrial(r *Replay) *blockTrial {
 	t := &blockTrial{
 		replay: r, missing: map[string]*effect{}, missingIn: map[string]int{}, entered: map[string]bool{},
-		unrecorded: map[string]map[string]int{},
+		unrecorded: map[string]map[string]int{}, lateRequests: map[string]moment{},
 	}
 	r.blockTrial = t
 	for _, record := range r.past.inner {
@@ -154,8 +167,19 @@ func (t *blockTrial) onRequest(step *Step) {
 	t.entered[key] = p.blocks[key]
 	if step.result == nil && !step.isPast && step.lateRoot == step {
 		step.isSkipped = true
-		t.replay.receive(&Record{Step: key}, math.Inf(1))
+		t.replay.receive(&Record{Step: key}, t.lateRank(step))
 	}
+}
+
+// lateRank is prompt, except in a loop of only late steps, which would keep every recorded result from its turn.
+func (t *blockTrial) lateRank(step *Step) float64 {
+	path, now := namePath(step.key), moment{t.replay.seen, t.replay.turn}
+	last, ok := t.lateRequests[path]
+	t.lateRequests[path] = now
+	if step.isPrompt() && (!ok || last.seen != now.seen || last.turn == now.turn) {
+		return promptRank
+	}
+	return math.Inf(1)
 }
 
 func (t *blockTrial) onDelivery(step *Step) {

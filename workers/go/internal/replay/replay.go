@@ -97,6 +97,7 @@ type Replay struct {
 	applied      []string
 
 	late       lateTrials
+	inserted   insertedSteps
 	past       *past
 	nullsLeft  int
 	blockTrial *blockTrial
@@ -166,7 +167,7 @@ func (r *Replay) Run() []Entry {
 
 // HasTurn reports whether Run has something to do.
 func (r *Replay) HasTurn() bool {
-	return r.Fault() == nil && !r.needsRestart && !r.HasEnded() && (r.turn == 0 || len(r.results) > 0)
+	return r.Fault() == nil && !r.needsRestart && !r.HasEnded() && (r.turn == 0 || r.dueIndex(r.awaitedInserted()) >= 0)
 }
 
 // HasEnded reports whether the function has returned, failed or continued as new.
@@ -245,17 +246,17 @@ func (r *Replay) runTurn() {
 	if r.turn++; r.turn == 1 {
 		r.enterBlock(r.root, func() Outcome { return r.definition.Main(r) })
 	} else {
-		next := heap.Pop(&r.results).(queued)
-		r.deliver(next.step, next.result)
+		r.deliverDue()
 	}
 	r.runCoroutines()
 	r.reviewUnstarted()
 	for r.endIdleBlocks() {
 		r.runCoroutines()
 	}
+	r.insertLateSteps()
 }
 
-func (r *Replay) deliver(step *Step, result *Record) {
+func (r *Replay) deliver(step *Step, result *Record, isInserted bool) {
 	// A cancel has taken the result back, or the step's block has ended.
 	if step.result != result || r.open.byKey[step.key] != step {
 		return
@@ -266,8 +267,8 @@ func (r *Replay) deliver(step *Step, result *Record) {
 	r.remove(step)
 	step.isDelivered = true
 	// A late step is delivered before older results, which the code may still leave behind.
-	isEarly := step.lateRoot != nil && (step.isSkipped || !(step.spec.Kind == Await || step.spec.Kind.isBlock()))
-	if !isEarly || r.journal.isReplayed() {
+	isEarly := isInserted || step.lateRoot != nil && !r.journal.isReplayed()
+	if !isEarly || !step.isSkipped && (step.spec.Kind == Await || step.spec.Kind.isBlock()) {
 		r.seen = max(r.seen, result.Seq)
 	}
 	r.late.onDelivery(step, result)
@@ -289,7 +290,10 @@ func (r *Replay) settle() {
 		r.releaseLateSteps()
 		return
 	}
-	r.records, r.late, r.results = nil, lateTrials{}, nil
+	r.records, r.late = nil, lateTrials{}
+	if r.HasEnded() {
+		r.results = nil
+	}
 	r.reviewUnhandled()
 	r.release()
 	if !r.HasEnded() && r.Waiting() <= len(r.markers) {

@@ -74,6 +74,7 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 	if op.Late != NotLate && !parent.isNew {
 		step.lateRoot = step
 	}
+	r.noteInserted(step, record)
 	r.noteRequest(step)
 	r.carryOver.onRequest(step)
 	r.track(step, record)
@@ -160,7 +161,7 @@ func (r *Replay) track(step *Step, record *Record) {
 	} else if r.past != nil && r.nullsLeft > 0 && r.past.givesNull(step, r.blockTrial) {
 		r.nullsLeft--
 		step.isSkipped = true
-		r.queue(step, &Record{Step: step.key}, r.past.nullRank(step.key))
+		r.queue(step, &Record{Step: step.key}, r.past.nullRank(step))
 	}
 	if r.blockTrial != nil {
 		r.blockTrial.onRequest(step)

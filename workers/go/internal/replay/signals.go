@@ -65,7 +65,8 @@ func (r *Replay) returnUnread(step *Step) {
 		}
 	}
 	for _, inner := range step.block.open.sorted() {
-		if inner.isWithheld {
+		// An inserted wait can have moved seen past a result that is still queued.
+		if inner.isWithheld || inner.result != nil && inner.result.Seq < r.seen {
 			r.revoke(inner)
 		}
 		r.returnUnread(inner)
