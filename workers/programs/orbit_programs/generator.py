@@ -44,7 +44,7 @@ BLOCKS = {
 # `orbit test` runs no body, and does not look into finished blocks.
 NODE_FORMS = (Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.OUTER_FLAG, Form.OUTER_TOTAL)
 # These have fixed places in the function's own body.
-PLACED_FORMS = (Form.GATE, Form.COLLECT, *VARIABLES)
+PLACED_FORMS = (Form.GATE, Form.COLLECT, Form.WATCH, *VARIABLES)
 COMMON_FORMS = (Form.STEP, Form.STEP, Form.CALL, Form.SCOPE, Form.PUBLISH)
 
 
@@ -58,6 +58,8 @@ def generate(seed: int, host: Host) -> Case:
     # The two passes of `orbit test` would each generate an id, and so differ.
     program = generator.with_gate(replace(program, generates_id=random.random() < 0.15))
     program = generator.with_flag(generator.with_collector(program))
+    if random.random() < 0.08:
+        return Case(seed, *generator.with_watch(program))
     return Case(seed, program, edits.choose(random, program) if random.random() < 0.6 else None)
 
 
@@ -98,6 +100,12 @@ class _Generator:
         if program.runs == 1 or writes_outside or self._random.random() >= 0.6:
             return program
         return replace(program, body=(*program.body, Statement(self._random.choice(VARIABLES), next(self._ids))))
+
+    def with_watch(self, program: Program) -> tuple[Program, Edit]:
+        """Begins the body with a read of what a timer changes later, and puts a late step before that read."""
+        place = Statement(Form.PUBLISH, next(self._ids))
+        watch = Statement(Form.WATCH, next(self._ids), ((place,),))
+        return replace(program, body=(watch, *program.body)), Edit(self._random.choice(list(edits.LATE)), place.id)
 
     def _insert(self, block: Block, statement: Statement) -> Block:
         index = self._random.randint(min(1, len(block)), len(block))

@@ -139,7 +139,7 @@ class _Interpreter:
             case Form.GATE:
                 self._report(it, label)
                 return v
-            case Form.WAIT | Form.TIMED_WAIT:
+            case Form.WAIT | Form.TIMED_WAIT | Form.SELECT_GROUP:
                 return v + self._report(it, label)
             case Form.SELECT | Form.SELECT_SCOPES | Form.SELECT_NATIVE | Form.SELECT_NO_CANCEL | Form.SELECT_HELPERS:
                 return v + self._report(it, label)
@@ -149,7 +149,7 @@ class _Interpreter:
                 return self.scope(it.blocks[0], v, at)
             case Form.TYPED_SCOPE:
                 return self.scope(it.blocks[0], v, at) + DUE_DAY
-            case Form.TIMEOUT:
+            case Form.TIMEOUT | Form.WATCH:
                 return self._block(it.blocks[0], v, at)
             case Form.LOOP | Form.REPEAT:
                 return self._loop(it, v, label)

@@ -40,7 +40,9 @@ class Form(StrEnum):
     SELECT_NATIVE = auto()
     SELECT_NO_CANCEL = auto()
     SELECT_HELPERS = auto()
+    SELECT_GROUP = auto()
     COLLECT = auto()
+    WATCH = auto()
     SCOPE = auto()
     TYPED_SCOPE = auto()
     TIMEOUT = auto()
@@ -71,7 +73,7 @@ class Form(StrEnum):
 
 CHARGES = (Form.STEP, Form.CALL, Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.CAMEL_CASE)
 QUOTES = (Form.TYPED_STEP, Form.TYPED_CALL, Form.UNTYPED_STEP)
-SELECTS = (Form.SELECT, Form.SELECT_SCOPES, Form.SELECT_NATIVE, Form.SELECT_NO_CANCEL, Form.SELECT_HELPERS)
+SELECTS = tuple(form for form in Form if form.startswith("select"))
 VARIABLES = (Form.FLAG, Form.TALLY)
 """Listeners that only set a variable. The code reads a flag before its last sleep, and a tally after it."""
 LISTENERS = (Form.LISTEN, Form.LISTEN_LOCK, Form.LISTEN_CANCEL, Form.LISTEN_FAILURE, Form.LISTEN_BUG)

@@ -15,6 +15,9 @@ from .program import LISTENERS, VARIABLES, Form
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
 
+# The SDKs refuse to retire a step that a signal has overlapped. An old worker can record that after the check.
+RETIRED_OVERLAP = "has received a signal during the retired step"
+
 
 class Kind(StrEnum):
     REPEATED = "repeated effect"
@@ -136,6 +139,8 @@ def _stop(case: Case, expected: Expectation, seen: Observation) -> Iterator[Viol
     if seen.status is not Status.STUCK and is_refusable and not seen.effects:
         return
     if seen.status is Status.FAILED or (seen.status is Status.SUSPENDED and expected.may_suspend):
+        return
+    if case.edit and case.edit.change is edits.Change.RETIRE and RETIRED_OVERLAP in seen.message:
         return
     if seen.status is not Status.SUSPENDED or not case.edit or case.edit.change in edits.HARMLESS:
         yield Violation(Kind.STOPPED, detail)
