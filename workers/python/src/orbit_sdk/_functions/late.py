@@ -9,13 +9,10 @@ from typing import TYPE_CHECKING, Any
 
 from .background import WAITS
 from .journal import BLOCKS, SKIPPED
-from .step import Request
+from .step import LATE_MARK, Request
 
 if TYPE_CHECKING:
     from .replay import Replay
-
-# Ends the `source` of an inserted step. The node refuses a field that it does not know.
-MARK = " (late)"
 
 
 def is_prompt(request: Request) -> bool:
@@ -35,7 +32,7 @@ class InsertedSteps:
         self.has_passed: Callable[[Request], bool] = is_prompt
 
     def note_recorded(self, request: Request, recorded: dict[str, Any]) -> None:
-        if recorded.get("source", "").endswith(MARK):
+        if recorded.get("source", "").endswith(LATE_MARK):
             self._open[request.key] = request
 
     def insert_passed(self) -> None:
@@ -43,7 +40,7 @@ class InsertedSteps:
         requests, self.undecided = self.undecided, []
         passed = [it for it in requests if self._replay.is_replaying and self._is_passed(it)]
         for request in passed:
-            request.spec["source"] += MARK
+            request.spec["source"] += LATE_MARK
             self._open[request.key] = request
         self._replay.amend(set(passed))
         self.decide_skips([it for it in passed if it.late == "skip"])

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 T_co = TypeVar("T_co", covariant=True)
 
 UNKNOWN_LINE = "an unknown line"
+# Ends the `source` of a late step that a run has passed. The node refuses a field that it does not know.
+LATE_MARK = " (late)"
 LIBRARY_MODULES = ("orbit_sdk.", "asyncio.", "anyio.", "contextlib", "threading")
 
 
@@ -124,7 +126,7 @@ class Request:
         return self.key if self.late and not self.scope.is_new else self.scope.late_root
 
     def __str__(self) -> str:
-        return f"step {self.key or self.name} at {self.spec['source']}"
+        return f"step {self.key or self.name} at {self.spec['source'].removesuffix(LATE_MARK)}"
 
 
 class Step(Coroutine[Any, Any, T_co]):
