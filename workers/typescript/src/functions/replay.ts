@@ -17,6 +17,7 @@ import { decode } from "./decoding.js";
 import type { FunctionDefinition } from "./definition.js";
 import { mismatch, omittedEffect, passedStep } from "./divergence.js";
 import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, UnverifiedEffects } from "./finished-blocks.js";
+import { InsertedSteps, isPrompt } from "./inserted-steps.js";
 import { BLOCKS, Journal, specOf } from "./journal.js";
 import { Listeners } from "./listeners.js";
 import { isInFinally, Lookahead } from "./lookahead.js";
@@ -26,15 +27,16 @@ import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
 import { createContext } from "./current.js";
 import { Outbox, SKIPPED } from "./outbox.js";
+import { Overlaps, retiredOverlap } from "./overlaps.js";
 import { asMain, calledBy, followPromises, stopFollowingPromises } from "./promise-graph.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
-import { Reentry } from "./reentry.js";
+import { mayHideOuterWrites, Reentry } from "./reentry.js";
 import { followRejectionListeners } from "./rejections.js";
 import type { ReplayOptions } from "./replay-options.js";
 import { ResultQueue } from "./result-queue.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
 import { writesOuterVariable } from "./source-text.js";
-import { hash, keyText, matchesWithoutNulls, type Spec, withinLimit } from "./spec.js";
+import { matchesWithoutNulls, type Spec, withinLimit } from "./spec.js";
 import { Step } from "./step.js";
 import { maxRounds, Trials } from "./trials.js";
 import { COLLECTED, isInCollectingBranch, UnusedSignals } from "./unused-signals.js";
@@ -59,6 +61,7 @@ export class Replay {
   readonly signals = new UnusedSignals(this);
   readonly listeners = new Listeners(this);
   readonly losers = new Losers(this);
+  readonly inserted = new InsertedSteps(this);
   readonly carryOver: CarryOver;
   readonly journal: Journal;
   readonly root: Step;
@@ -76,8 +79,13 @@ export class Replay {
   unverified?: UnverifiedEffects;
   /** The sample has left a doubt, perhaps because of an outer variable. The code does not start. */
   needsFullJournal = false;
+  /** A signal that the code has stored goes back. Only a new replay can undo its change. */
+  needsRestart = false;
   lookahead?: Lookahead;
   readonly #results = new ResultQueue();
+  readonly #overlaps = new Overlaps(this);
+  /** Divergences by a retired step. One in a finished block counts only if blocks change outer variables. */
+  readonly #retiredOverlaps: { open?: string; past?: string } = {};
   #reentry?: Reentry;
   #nullsLeft = 0;
   /** Set only during the replay, because it holds the whole journal. */
@@ -115,10 +123,12 @@ export class Replay {
       this.lookahead = new Lookahead(records, (all) => createTrial(all, { reentry: reentryOf(all) }));
     }
     if (records.length === 0) return;
+    this.#retiredOverlaps.open = retiredOverlap(required, definition.retired);
+    this.#retiredOverlaps.past = retiredOverlap(inner, definition.retired);
     const { retiredWaits } = this.journal;
     const harmless = blocksWithoutWaits(retiredWaits.size > 0 ? inner : []);
     for (const key of retiredWaits.keys()) if (harmless.has(namePath(key))) retiredWaits.delete(key);
-    this.#trials = new Trials(required, (all) => createTrial(all, { reentry: this.#reentry }));
+    this.#trials = new Trials(required, (all, hasPassed) => createTrial(all, { reentry: this.#reentry, hasPassed }));
     // A test passes no steps of finished blocks.
     const isComplete = !isSampled && !options.sendsInlineInputs;
     if (options.reentry || (inner.length === 0 && !(isComplete && mayHideOuterWrites(records)))) return;
@@ -135,9 +145,10 @@ export class Replay {
   }
 
   get hasTurn(): boolean {
-    if (this.needsFullJournal || this.failure) return false;
+    if (this.needsFullJournal || this.needsRestart || this.failure) return false;
     if (this.lookahead?.current ?? this.carryOver.trial) return true;
-    return !this.hasEnded && (this.turn === 0 || this.#results.size > 0 || !!this.#trials?.current);
+    if (this.hasEnded) return false;
+    return this.turn === 0 || !!this.#trials?.current || !!this.#results.due(this.inserted.awaited());
   }
 
   /** The caller must call `endTurn` when the microtask queue is empty. */
@@ -151,19 +162,22 @@ export class Replay {
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
     if (this.turn++ === 0) return this.enter(this.root, () => this.#main());
-    const result = this.#results.pop();
+    const inserted = this.inserted.awaited();
+    const result = this.#results.take(inserted);
     if (!result) return;
     const step = this.open.get(result.step);
     // A cancel has taken it back.
     if (step && step.result !== result) return;
+    if (step) this.inserted.delete(step);
     if (step && (step.isWithheld = this.listeners.withholds(step, result))) return;
     this.lookahead?.onResult(result);
     if (!step) return;
     this.open.delete(step);
     if (step.lateRoot === step && !step.isSkipped) this.#trials?.results.set(step.key, result);
     this.options.blockTrial?.onDelivery(step);
-    this.signals.onDelivery(step, result);
+    this.signals.onDelivery(step, result, { isInserted: !!inserted });
     this.looseEnds.onDelivery(step, result);
+    this.#overlaps.onDelivery(step, result);
     this.listeners.onDelivery(step, result);
     this.carryOver.onDelivery(step, result);
     if (!this.losers.intercepts(step, result)) step.onResult?.(result);
@@ -183,9 +197,18 @@ export class Replay {
     if (bug) this.onBug(bug);
     const duplication = this.#trials?.endTurn();
     if (duplication) this.diverged(duplication);
+    const trials = this.#trials;
+    if (!trials?.current)
+      this.inserted.decide(trials ? (step) => trials.hasPassed(step) : (this.options.hasPassed ?? isPrompt));
     const block = this.journal.openRetiredBlock;
     if (block) this.diverged(`the retired step ${block} is still open; keep its code until it ends`);
-    if (this.failure || this.hasTurn) return;
+    const overlap = this.#retiredOverlaps.open ?? (this.#hasOuterWrites && this.#retiredOverlaps.past);
+    if (overlap) this.diverged(overlap);
+    const isLive = (): boolean => !(this.failure || this.hasTurn || this.needsRestart);
+    if (this.journal.isReplayed && !this.options.isTrial) {
+      for (let wait; isLive() && (wait = this.losers.takeOverlooked());) this.carryOver.giveBackIfIdle(wait);
+    }
+    if (!isLive()) return;
     if (!this.journal.isReplayed) this.outbox.releaseLateSteps(this.#trials);
     else if (!this.options.isTrial) {
       this.#trials = undefined;
@@ -233,7 +256,7 @@ export class Replay {
 
   /** Matches a step with its record, or adds it. */
   request(parent: Step, name: string, request: StepRequest, options: IdentityOptions = {}): Step {
-    const { key, isFormer } = this.#identify(parent, name, options);
+    const { key, isFormer } = this.journal.identify(parent, name, options);
     const { spec, payload, inline } = request;
     const step = Object.assign(new Step(key, spec, parent), { was: options.was, name, inline });
     const record = this.journal.take(key);
@@ -261,6 +284,7 @@ export class Replay {
     step.isLongSleep = ms !== undefined && ms - (kind === "sleep" ? 0 : Date.now()) > this.options.parkAfterMs;
     // A step in a new block cannot start before that block.
     if (options.late !== undefined && !parent.isNew) step.lateRoot = step;
+    if (recorded || !this.options.blockTrial) this.inserted.onRequest(step, recorded);
     this.signals.onRequest(step);
     this.looseEnds.onRequest(step);
     this.losers.onRequest();
@@ -388,21 +412,6 @@ export class Replay {
     return definition.handler(input, createContext(this));
   }
 
-  #identify(parent: Step, name: string, options: IdentityOptions): { key: string; isFormer: boolean } {
-    const { was } = options;
-    const hashed = options.key === undefined ? undefined : `k${hash(keyText(options.key, "key"))}`;
-    if (hashed && parent.count(`${name}@${hashed}`) > 1) {
-      throw new Error(`the key "${options.key}" is repeated; each use of a name in a scope needs its own key`);
-    }
-    const key = `${parent.key}.${name}@${hashed ?? parent.count(name)}`;
-    if (was === undefined || was === name || this.journal.has(key)) return { key, isFormer: was === name };
-    // Other steps may still have the former name, so it is counted only if it matches.
-    const former = hashed ? `${parent.key}.${was}@${hashed}` : parent.nextKey(was);
-    if (!this.journal.has(former)) return { key, isFormer: false };
-    parent.count(hashed ? `${was}@${hashed}` : was);
-    return { key: former, isFormer: true };
-  }
-
   #compare(step: Step, recorded: Spec, { input, isFormer }: { input?: string; isFormer: boolean }): void {
     const { key, spec, name } = step;
     spec.source = recorded.source;
@@ -428,7 +437,7 @@ export class Replay {
       this.#results.push(record);
     } else if (this.#reentry?.givesNull(step, this.options.blockTrial) && this.#nullsLeft-- > 0) {
       step.isSkipped = true;
-      this.receive(this.#reentry.nullResult(step.key));
+      this.receive(this.#reentry.nullResult(step));
     }
     this.options.blockTrial?.onRequest(step);
     return step;
@@ -481,12 +490,6 @@ export class Replay {
     this.failure ??= failure;
     this.onFailure();
   }
-}
-
-/** A block without steps can change an outer variable too. It then has no build. */
-function mayHideOuterWrites(records: readonly StepRecord[]): boolean {
-  const hasBlock = records.some((record) => record.seq && BLOCKS.includes(specOf(record).kind));
-  return hasBlock && records.some((record) => !specOf(record).build_id);
 }
 
 /** Published values and attributes have no effect, and a property that is null says no more than an absent one. */

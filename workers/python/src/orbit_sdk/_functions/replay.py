@@ -18,15 +18,17 @@ from . import background, journal, waiting
 from .captured import Snapshot, may_write_outside
 from .carry_over import CarryOver
 from .definition import Function
-from .finished_blocks import KnownBlocks, RecordedEffect, UnverifiedEffects, has_changed
+from .finished_blocks import KnownBlocks, UnverifiedEffects, has_changed
 from .gate import Gate, Pending
 from .journal import SKIPPED, Journal, difference
+from .late import InsertedSteps
 from .listeners import Listeners
 from .loop import SCOPE, Loop, Scope
 from .losers import Losers
 from .names import blocks_around, name_path
+from .overlaps import Overlaps
 from .results import Results
-from .signals import COLLECTED, Signals
+from .signals import COLLECTED, Signals, is_collected
 from .step import Abort, Request, source_line
 from .trials import Trials
 from .unread import UnreadResults
@@ -50,6 +52,8 @@ class Replay:
         self.unverified = UnverifiedEffects()
         # True if the sample has left a doubt. The code then does not start.
         self.needs_full_journal = False
+        # True if a signal that the code has stored goes back. Only a new replay can undo its change.
+        self.needs_restart = False
         # The finished blocks whose code runs again.
         self.entered: KnownBlocks | None = None
         # True if the code of a block has changed a variable outside it.
@@ -69,9 +73,13 @@ class Replay:
         self.unread = UnreadResults(self)
         self.listeners = Listeners(self)
         self.losers = Losers(self)
+        self.overlaps = Overlaps(self)
         self.carry_over = CarryOver(self)
         self.gate = Gate(self.outbox, self.is_void)
         self.results = Results(self)
+        self.inserted = InsertedSteps(self)
+        if trials:
+            self.inserted.has_passed = trials.has_passed
         self._failed_tasks = background.FailedTasks(self)
         self.failure: Failure | None = None
         # In each turn, the code runs until it is blocked.
@@ -94,9 +102,8 @@ class Replay:
         self._late: set[str] = set()
         # The open scopes by their path of names. A sample has only the newest of each.
         self._scope_paths: Counter[str] = Counter()
-        # Entries, and steps with late="skip", that wait until the code is blocked after the end of the replay.
+        # Entries that wait until the code is blocked after the end of the replay.
         self._held = [Pending(pb.FunctionEntry(action="cancel", step=key, seen=0)) for key in self.journal.to_cancel]
-        self._skippable: list[Request] = []
         if block := self.journal.open_retired_block:
             self.fail(f"the retired step {block} is still open; keep its code until it ends", "FUNCTION_DIVERGED")
 
@@ -109,11 +116,14 @@ class Replay:
         return bool(self._long_sleeps) and not self._expected
 
     def dispatchable(self) -> set[str]:
+        if self.needs_restart:
+            return set()
         return self.undispatched & self._late if self.is_replaying else self.undispatched
 
     def is_only_open(self, key: str) -> bool:
         """True if no other result can precede that of this step."""
-        return key in self.open and len(self.open) == self.open[key].scope.depth + 1 and not self.is_replaying
+        is_live = not (self.is_replaying or self.needs_restart)
+        return is_live and key in self.open and len(self.open) == self.open[key].scope.depth + 1
 
     def receive(self, result: pb.FunctionStep) -> None:
         key = result.step
@@ -134,19 +144,31 @@ class Replay:
         if verify := self.verify_blocks:
             self.verify_blocks = None
             verify()
-        if self.needs_full_journal:
+        if self.needs_restart and self.is_mocked:
+            self.failure = Failure("FUNCTION_INVALID", "a loser has given its signal back, so the code is replayed")
+            self.failure.retryable = True
+        if self.needs_full_journal or self.needs_restart:
             return
+        is_first = self.turn == 0 and not self.is_trial
+        if is_first and (overlap := self.journal.describe_retired_overlap(self.function._retired)):
+            self.fail(overlap, "FUNCTION_DIVERGED")
         while True:
             self.run_turn()
             if self.failure or (self.is_trial and not self.is_replaying):
                 return
+            if self.inserted.undecided:
+                self.inserted.insert_passed()
             if self.results.deliver_next():
                 continue
-            if not self._skippable:
+            if not self.inserted.skippable or self.inserted.awaited():
                 break
-            self._decide_skips()
+            self.inserted.decide_skips(self.inserted.skippable)
         if self.is_replaying:
             self._release_late_steps()
+            return
+        if overlooked := self.losers.find_overlooked():
+            self.outbox.append(pb.FunctionEntry(action="cancel", step=overlooked.key, seen=0))
+            self.needs_restart = True
             return
         self.losers.review()
         self._failed_tasks.review()
@@ -220,10 +242,11 @@ class Replay:
             self._start_finished(request)
         elif (recorded := self.journal.unrequested.pop(key, None)) is not None:
             self._resume(request, recorded)
-        elif request.late == "skip" and self.is_replaying and not scope.is_new:
-            self._skippable.append(request)
+        elif request.late and self.is_replaying and not scope.is_new:
+            self.inserted.undecided.append(request)
+            (self.inserted.skippable.append if request.late == "skip" else self.add)(request)
         else:
-            self._add(request)
+            self.add(request)
 
     def open_internal(self, request: Request) -> None:
         """Opens an inline step that the SDK has added for itself."""
@@ -254,7 +277,8 @@ class Replay:
     def awaited_late_roots(self) -> list[str]:
         """The late steps and blocks that the code waits for, and that may continue."""
         roots = {self.open[key].late_root for key in self._late if key in self._expected or key in self._long_sleeps}
-        return sorted(filter(None, roots - self._unreplayed_blocks()))
+        awaited = set(filter(None, roots - self._unreplayed_blocks()))
+        return sorted(awaited & self.inserted.awaited() or awaited)
 
     def on_bug(self, error: BaseException) -> None:
         self.failure = self.failure or _failures.unhandled(error, stack_trace=self.function._options.stack_traces)
@@ -274,6 +298,9 @@ class Replay:
             return
         assert self.trials
         blocked = self._unreplayed_blocks()
+        if inserted := self.inserted.awaited():
+            roots = {it.late_root for it in self._held if it.late_root}
+            blocked |= {root for root in roots if inserted.isdisjoint([root, *blocks_around(root)])}
         released = [it for it in self._held if it.late_root and it.late_root not in blocked]
         for entry, root in ((it.entry, it.late_root) for it in released if it.request):
             if not root or (spec := _json.parse(entry.spec)).get("digest") == SKIPPED:
@@ -292,6 +319,7 @@ class Replay:
         request.recorded = recorded
         request.is_skipped = recorded.get("digest") == SKIPPED
         journal.accept_new_nulls(request, recorded)
+        self.inserted.note_recorded(request, recorded)
         self._note_step(request)
 
     def _note_step(self, request: Request) -> None:
@@ -318,7 +346,7 @@ class Replay:
     def _resume(self, request: Request, recorded: dict[str, Any]) -> None:
         self.note_recorded(request, recorded)
         if request.accepts_recorded and has_changed(request, recorded):
-            self._guard(request, recorded)
+            self.unverified.add_accepted(request, recorded)
         # These values are no effects. In a test the code is unchanged, so another value shows a broken rule.
         request.accepts_recorded |= request.kind in ("publish", "attributes") and not self.is_mocked
         is_compared = not (request.is_skipped or request.kind == "iteration")
@@ -330,15 +358,7 @@ class Replay:
         else:
             self.begin(request, recorded)
 
-    def _guard(self, request: Request, recorded: dict[str, Any]) -> None:
-        """`was` has accepted another input, so the recorded call may now be elsewhere."""
-        self.unverified.add(
-            RecordedEffect(
-                request.key, recorded, is_in_retired_block=False, change="input or target", new_name=request.name
-            )
-        )
-
-    def _add(self, request: Request) -> None:
+    def add(self, request: Request) -> None:
         message = self.journal.retired_waits.describe_conflict(request) or self.unverified.describe_conflict(request)
         if message := message or self.journal.describe_reordering(request):
             self.fail(message, "FUNCTION_DIVERGED")
@@ -383,19 +403,15 @@ class Replay:
             self._scope_paths[name_path(scope.key)] += 1
             scope.snapshot = Snapshot(body, self.function.code)
 
-    def _decide_skips(self) -> None:
-        """A run has passed a new step if the code is blocked while recorded steps remain."""
-        requests, self._skippable = self._skippable, []
-        for request in requests:
-            if self.is_replaying:
-                request.is_skipped, request.input = True, b"null"
-                request.spec = {"kind": "value", "digest": SKIPPED, "source": request.spec["source"]}
-            if request.key in self.open:
-                self._add(request)
+    def amend(self, requests: set[Request]) -> None:
+        """Takes over a change in the specs of steps that are not recorded yet."""
+        for it in self._held:
+            if it.request and it.request in requests:
+                it.entry.spec = _json.encode(it.request.spec)
 
     def is_added(self, request: Request) -> bool:
         """False for a late step that may yet be skipped."""
-        return request not in self._skippable
+        return request not in self.inserted.skippable
 
     def cancel(self, request: Request) -> None:
         self.signals.note_stop(request)
@@ -438,7 +454,7 @@ class Replay:
         if not self.is_void(scope):
             # Earlier code has received the results of the retired steps.
             entry.seen = max(self.results.seen, self.journal.last_retired_result)
-            if request and request.kind == "await" and entry.action == "add" and _is_collected(request):
+            if request and request.kind == "await" and entry.action == "add" and is_collected(request):
                 entry.ClearField("seen")
             follows = tuple(self.gate.just_cancelled) if request else ()
             self._held.append(Pending(entry, (request or scope).late_root, request, follows))
@@ -462,6 +478,7 @@ class Replay:
     def forget(self, request: Request) -> None:
         del self.open[request.key], request.scope.open_steps[request.key]
         request.is_forgotten = True
+        self.inserted.discard(request.key)
         if request.inner and not request.inner.is_closed:
             self._close_scope(request.inner)
         for keys in (self._expected, self._long_sleeps, self._late, self.undispatched, self.timed_bodies, self.decided):
@@ -477,10 +494,3 @@ class Replay:
             self._scope_paths -= Counter([name_path(scope.key)])
             self.has_outer_writes = self.has_outer_writes or scope.snapshot.has_changed()
             scope.snapshot = None
-
-
-def _is_collected(wait: Request) -> bool:
-    """A race may stop a branch just after it has stored a signal outside. That signal must not arrive again."""
-    scopes = list(wait.scope.chain())
-    races = [index for index, scope in enumerate(scopes) if scope.kind == "race"]
-    return bool(races) and any(scope.may_collect for scope in scopes[: races[-1]])
