@@ -73,6 +73,29 @@ async def test_return_with_unfinished_work_suspends(app, mistake):
     assert "at test_function_tasks.py:" in error["message"] and "is not awaited" in error["message"]
 
 
+async def unhandled(ctx):
+    async def decline():
+        raise Failure("DECLINED")
+
+    asyncio.create_task(decline())
+    await asyncio.sleep(0)
+
+
+@pytest.mark.parametrize("mistake", [unstarted, unhandled])
+async def test_branch_that_has_lost_its_race_may_leave_work_behind(app, mistake):
+    async def code(_, ctx):
+        async def slow():
+            await ctx.now()  # This result arrives together with that of the race.
+            await mistake(ctx)
+
+        async def fast():
+            pass
+
+        return (await ctx.race("first", ctx.scope("slow", slow), ctx.scope("fast", fast))).winner
+
+    assert await app.run(code) == "fast"
+
+
 def refuse():
     raise Failure("REFUSED", retryable=False)
 

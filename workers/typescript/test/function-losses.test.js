@@ -106,6 +106,13 @@ const { start } = sharedWorker(node, [go, add, due], {
       await act("log");
     }
   },
+  async loses({ ctx, input, act }) {
+    async function slow() {
+      await ctx.now(); // This result arrives together with that of the race.
+      void (input === "step" ? act("mail") : refuse());
+    }
+    return (await ctx.race("first", { slow, fast: () => {} })).winner;
+  },
   async careful({ ctx }) {
     let receipt;
     try {
@@ -159,6 +166,14 @@ for (const input of ["now", "deferred", "sleeping", "running", "scoped"]) {
     const { error } = await eventOf(execution, "StepSuspended");
     assert.match(error.message, /(mail|pause)\S* at function-[a-z.]+:\d+ (is not|was never) awaited/);
     await execution.cancel();
+  });
+}
+
+for (const input of ["step", "failure"]) {
+  test(`a branch that has lost its race may leave work behind: ${input}`, async (t) => {
+    allowRejections(t);
+    const execution = await start("loses", input);
+    assert.equal((await eventOf(execution, "WorkflowCompleted")).output, "fast");
   });
 }
 

@@ -98,6 +98,26 @@ var mistakes = []mistake{
 	}},
 }
 
+func TestABranchThatHasLostItsRaceMayLeaveWorkBehind(t *testing.T) {
+	for _, isStarted := range []bool{false, true} {
+		x := newFixture(t)
+		r := x.launch(func(f *flow, _ int) (int, error) {
+			slow := orbit.Scope(f, "slow", func(f *flow) (int, error) {
+				f.Now() // This result arrives together with that of the race.
+				if ship := x.do(f, "ship"); isStarted {
+					ship.Start()
+				}
+				return 1, nil
+			})
+			fast := orbit.Scope(f, "fast", func(*flow) (int, error) { return 2, nil })
+			_, err := orbit.Race(f, "first", slow, fast).Get()
+			return 0, err
+		})
+		r.await("WorkflowCompleted", "")
+		x.wantEffects("")
+	}
+}
+
 func TestAMistakeSuspendsWithItsLineAndCanBeFixed(t *testing.T) {
 	for _, m := range mistakes {
 		t.Run(m.name, func(t *testing.T) {

@@ -89,6 +89,9 @@ func (s *Step) isInside(block *Step) bool {
 	return s != nil
 }
 
+// isOver is true if the node has ended the block or one around it, as for the loser of a race.
+func (s *Step) isOver() bool { return s != nil && (s.result != nil || s.parent.isOver()) }
+
 func (s *Step) isRevocable() bool { return s.result != nil && s.result.IsRevocable }
 
 func (s *Step) isTimed() bool {

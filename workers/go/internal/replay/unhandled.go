@@ -37,7 +37,7 @@ func (r *Replay) reviewUnstarted() {
 
 // refuseUnstarted runs when a coroutine has returned. After an error, the code may leave futures behind.
 func (r *Replay) refuseUnstarted(co *coroutine, outcome *Outcome) {
-	if f := co.firstUnstarted(); f != nil && (outcome.Err == nil || outcome.Continues) {
+	if f := co.firstUnstarted(); f != nil && (outcome.Err == nil || outcome.Continues) && !co.block.isOver() {
 		r.invalid("%s never starts; call its Get, or Cancel", f)
 	}
 }
@@ -65,7 +65,12 @@ func (f *Future) describeFailure() string {
 }
 
 // looseEnd describes work that the return of a block would stop or hide. It is empty if there is none.
-func (r *Replay) looseEnd(ending *Step) string { return r.looseEndIn(ending, ending) }
+func (r *Replay) looseEnd(ending *Step) string {
+	if ending.isOver() {
+		return ""
+	}
+	return r.looseEndIn(ending, ending)
+}
 
 func (r *Replay) looseEndIn(step, ending *Step) string {
 	for _, f := range step.block.unread.sorted() {

@@ -45,8 +45,10 @@ export class LooseEnds {
   /** Refuses the return of a block that would stop a step which the code has neither awaited nor given up. */
   onReturn(block: Step): void {
     const { replay } = this;
+    // The node has ended it already, as for the loser of a race. A replay skips this code.
+    if (block.isPast || block.chain().some((it) => it.hasResult)) return;
     block.returnTurn = replay.turn;
-    for (const step of block.isPast ? [] : (block.block?.open ?? [])) {
+    for (const step of block.block?.open ?? []) {
       if (replay.listeners.isBusy(step, block)) continue;
       if (!step.isAwaited && step.turn === replay.turn && [...EFFECTS, "reply"].includes(step.spec.kind)) {
         return replay.invalid(`${step.toString()} was never awaited, so it would not run; await or cancel it`);

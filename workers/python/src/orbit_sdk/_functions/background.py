@@ -59,7 +59,7 @@ def check_too_late(replay: "Replay", request: Request) -> None:
     lineage = list(_lineage(request.task))
     # A task that is cancelled itself is cleaning up. Otherwise its creator is about to cancel it.
     is_unwanted = any(task.cancelling() for task in lineage) and not lineage[0].cancelling()
-    if is_unwanted or _has_lost(request.task):
+    if is_unwanted or _has_lost(request.task) or request.scope.is_over:
         return
     if request.kind in WORK:
         replay.fail(_describe_unfinished(request))

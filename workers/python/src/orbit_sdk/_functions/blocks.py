@@ -61,7 +61,7 @@ def continue_as_new(replay: Replay, request: Request, input: object) -> None:
 
 
 def check_awaited(replay: Replay, scope: Scope) -> None:
-    if not scope.is_finished:
+    if not (scope.is_finished or scope.is_over):
         for key, source in scope.unawaited.items():
             replay.fail(f"step {key} at {source} is never awaited")
         if not replay.is_trial:

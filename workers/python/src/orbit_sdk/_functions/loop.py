@@ -42,6 +42,8 @@ class Scope:
         self.is_new = False
         # True if the journal has its result, or that of a block around it. Its code then adds nothing.
         self.is_finished = False
+        # True if its result has arrived. Its code still gets the earlier results.
+        self.has_result = False
         self.is_closed = False
         # True if the code has closed it by returning or by continuing as new.
         self.has_returned = False
@@ -58,6 +60,11 @@ class Scope:
         # The source line of each step that was created but not yet awaited.
         self.unawaited: dict[str, str] = {}
         self.counts: dict[str, int] = {}
+
+    @property
+    def is_over(self) -> bool:
+        """True if the node has ended it or a block around it, as for the loser of a race. A replay skips its code."""
+        return any(it.has_result for it in self.chain())
 
     def chain(self) -> Iterator["Scope"]:
         """This scope, and those around it."""

@@ -123,6 +123,7 @@ class Replay:
             if request := self.open.get(key):
                 self.unread.receive(request, result)
                 if request.inner:
+                    request.inner.has_result = True
                     self.decided.add(key)
         elif key in self.journal.unrequested:
             self.journal.results[key] = result
