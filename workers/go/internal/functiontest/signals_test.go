@@ -41,6 +41,64 @@ func TestALoopOverTwoSignalsGetsEachOnce(t *testing.T) {
 	}
 }
 
+func TestTheLoserOfASelectLeavesNoSignalInARace(t *testing.T) {
+	waits := map[string]func(f *flow) *orbit.Future[int]{
+		"Wait": func(f *flow) *orbit.Future[int] { return orbit.Wait(f, "second", proceed) },
+		"Go": func(f *flow) *orbit.Future[int] {
+			return orbit.Go(f, func(f *flow) (int, error) { return orbit.Wait(f, "second", proceed).Get() })
+		},
+	}
+	for kind, wait := range waits {
+		for _, end := range []string{"loses", "reads", "cancels", "waits anew"} {
+			for _, maxIdle := range []int{0, -1} {
+				t.Run(fmt.Sprint(kind, "/", end, "/", maxIdle), func(t *testing.T) {
+					x := newFixture(t)
+					x.limits.MaxIdle = maxIdle
+					next := func(f *flow) (int, error) {
+						return orbit.Wait(f, "next", proceed, orbit.Timeout(2*time.Second)).Get()
+					}
+					branch := func(f *flow) (int, error) {
+						first := orbit.Wait(f, "first", note).Start()
+						second := wait(f)
+						orbit.Select(f, first, second)
+						x.do(f, "pay").Get()
+						switch end {
+						case "loses":
+							return orbit.Wait(f, "never", note).Get()
+						case "reads":
+							return second.Get()
+						case "cancels":
+							second.Cancel()
+							if _, err := second.Get(); err == nil {
+								return 0, nil
+							}
+						}
+						return next(f)
+					}
+					code := func(f *flow, _ int) (int, error) {
+						limit := time.Hour
+						if end == "loses" {
+							limit = 500 * time.Millisecond
+						}
+						scope := orbit.Scope(f, "branch", branch)
+						if winner, _ := orbit.Race(f, "race", scope, f.Sleep("limit", limit)).Get(); winner == scope {
+							return scope.Get()
+						}
+						return next(f)
+					}
+					x.release(code)
+					x.stop()
+					r := x.start(1)
+					r.send("note", 1)
+					r.send("proceed", 2)
+					x.release(code)
+					r.wantResult(2)
+				})
+			}
+		}
+	}
+}
+
 func TestAReturnWaitsForTheListener(t *testing.T) {
 	x, resume := newFixture(t), make(chan struct{})
 	slow := func(ctx context.Context, text string) (int, error) { <-resume; return x.effect(ctx, text) }

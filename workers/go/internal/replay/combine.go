@@ -86,6 +86,7 @@ func (f *Future) setLoser(isLoser bool) {
 	mayTakeSignal := f.co != nil || f.Kind() == Await || f.Kind().isBlock()
 	if block := f.creator.block.block; block != nil && isLoser && mayTakeSignal {
 		block.losers.add(f)
+		f.replay.noteLoser(f)
 	} else if block != nil {
 		block.losers.delete(f)
 	}

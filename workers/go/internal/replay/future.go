@@ -17,6 +17,8 @@ type Future struct {
 	isStarted, isRead, isCancelled bool
 	// isSelected marks a member of a Select, and isLoser one that the code has stopped waiting for.
 	isSelected, isLoser bool
+	// isReplaced marks a wait, and isRevoked a finished coroutine, that has given its signal back in a race.
+	hasLostInRace, isReplaced, isRevoked bool
 	// finished orders the futures that have a result. It is 0 for the others.
 	finished int
 	result   Result
@@ -127,6 +129,9 @@ func (r *Replay) startStep(co *coroutine, parent *Step, f *Future) {
 }
 
 func (f *Future) onResult(record *Record) {
+	if f.intercepts(record) {
+		return
+	}
 	result := Result{Record: *record, IsSkipped: f.step.isSkipped, Winner: -1}
 	if f.op.Spec.Kind == Race {
 		f.finishBranches(&result)
@@ -169,6 +174,9 @@ func (co *coroutine) await(source string, futures []*Future, isReady func() bool
 			co.misuse("the code at %s waits for %s, whose block has ended", source, f)
 		}
 		f.setLoser(false)
+		if f.hasLostInRace {
+			co.resumeLoser(f)
+		}
 	}
 	if isReady() {
 		return
@@ -184,7 +192,10 @@ func (co *coroutine) await(source string, futures []*Future, isReady func() bool
 		}
 	}()
 	co.replay.lastCondition = source
-	for co.yield(); !isReady(); {
+	for isDone := false; !isDone; isDone = isReady() {
+		if co.replay.definition.HasSignals {
+			co.waitAnew(futures)
+		}
 		co.yield()
 	}
 	co.replay.onResumed(co)
@@ -235,6 +246,9 @@ func (f *Future) cancel() {
 		f.finish(result)
 	case f.co != nil:
 		r.cancelCoroutine(f)
+	case f.isReplaced:
+		f.isReplaced = false
+		f.finish(Result{Record: *f.step.result, Winner: -1})
 	default:
 		r.stop(f.step)
 	}
@@ -247,9 +261,10 @@ func (r *Replay) cancelCoroutine(f *Future) {
 	if block == nil {
 		return
 	}
-	if f.finished > 0 && !r.revokeHelper(f) {
+	if f.finished > 0 && !f.isRevoked && !r.revokeHelper(f) {
 		return
 	}
+	f.isRevoked = false
 	r.kill(f.co)
 	block.coroutines.delete(f.co)
 	for _, other := range block.unread.sorted() {

@@ -88,6 +88,7 @@ type Replay struct {
 	endings       set[*Step]
 	waitingBlocks map[string]bool
 	unhandled     set[*Future]
+	racingLosers  set[*Future]
 	markers       map[string]*Step
 	carryOver     carryOver
 	// continuation is the line at which the code has asked to continue as new.
@@ -288,6 +289,7 @@ func (r *Replay) settle() {
 	}
 	r.records, r.late, r.results = nil, lateTrials{}, nil
 	r.reviewUnhandled()
+	r.revokeRacingLosers()
 	r.release()
 	if !r.HasEnded() && r.Waiting() <= len(r.markers) {
 		r.invalid("the code waits at %s, but no step is open that could end the wait", r.lastCondition)
