@@ -50,6 +50,8 @@ class Observation:
     """The signals that have gone back to the buffer after the code has read their tally."""
     open_items: list[int] = field(default_factory=list)
     """The signals that a block has taken before a further step, and that the node lists because it was stopped."""
+    stranded_signals: list[int] = field(default_factory=list)
+    """The open items that no code could report: another scope has acted, and then a block around both was stopped."""
     was_listed: bool = False
     """A step was suspended while the code went on, which lists the execution as a problem."""
     replay_difference: str = ""
@@ -105,7 +107,8 @@ def _recounted_signals(events: Sequence[Event]) -> Iterator[int]:
             yield counted[event["step"]]
 
 
-def _open_items(events: Sequence[Event]) -> Iterator[int]:
+def _open_items(events: Sequence[Event]) -> Iterator[tuple[int, bool]]:
+    """Each payload, and whether it is stranded."""
     # For each wait, its payload and the steps that were added after it.
     taken: dict[str, tuple[Any, list[str]]] = {}
     for previous, event in pairwise(events):
@@ -120,16 +123,27 @@ def _open_items(events: Sequence[Event]) -> Iterator[int]:
             for _, later in taken.values():
                 later.append(step)
         elif event["type"] in ("StepCancelled", "StepFailed"):
-            inside = (it for wait, it in taken.items() if wait.startswith(f"{step}."))
-            yield from (payload for payload, later in inside if any(it.startswith(f"{step}.") for it in later))
+            for wait, (payload, later) in taken.items():
+                inside = [it for it in later if it.startswith(f"{step}.")]
+                if inside and wait.startswith(f"{step}."):
+                    yield payload, event["type"] == "StepCancelled" and _is_stranded(wait, inside)
+
+
+def _is_stranded(wait: str, later: Sequence[str]) -> bool:
+    scope, _, segment = wait.rpartition(".")
+    report = "report" + re.sub(r"\D", "", segment.partition("@")[0])
+    is_reported = any(it.rpartition(".")[2].startswith(f"{report}@") for it in later)
+    return not is_reported and any(not it.startswith(f"{scope}.") for it in later)
 
 
 def read_history(events: Sequence[Event]) -> Observation:
     """Reads the events of all runs. The host adds the effects, which a history does not prove."""
+    open_items = list(_open_items(events))
     seen = Observation(
         forgotten_flags=list(_forgotten_flags(events)),
         recounted_signals=list(_recounted_signals(events)),
-        open_items=list(_open_items(events)),
+        open_items=[payload for payload, _ in open_items],
+        stranded_signals=[payload for payload, is_stranded in open_items if is_stranded],
     )
     run = 0
     consumer = None

@@ -169,6 +169,8 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
     listeners = {it.id for it in case.program.statements() if it.form in LISTENERS}
     received |= {payload for id, payload in seen.consumed_signals if id in listeners and payload in seen.open_items}
+    # So can a block with a wait in one scope, while another has acted.
+    received |= {payload for payload in seen.stranded_signals if isinstance(payload, int)}
     # The code gets an error in place of a malformed signal.
     valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
     malformed = len(seen.consumed_signals) - len(valid)
