@@ -10,10 +10,11 @@ from . import edits
 from .generator import Case
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
-from .program import LISTENERS, VARIABLES, Form
+from .program import LISTENERS, VARIABLES, Form, walk
 
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
+CONCURRENT_FORMS = (Form.FAN_OUT, Form.AS_COMPLETED, Form.GATHER, Form.TASK_GROUP)
 
 
 class Kind(StrEnum):
@@ -167,9 +168,11 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     received = {payload for _, payload in _received(expected, seen)}
     received |= {payload for id, payload in seen.consumed_signals if id in flags}
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
-    listeners = {it.id for it in case.program.statements() if it.form in LISTENERS}
-    received |= {payload for id, payload in seen.consumed_signals if id in listeners and payload in seen.open_items}
-    # So can a block with a wait in one scope, while another has acted.
+    # The same holds for one of several concurrent tasks or scopes.
+    statements = list(case.program.statements())
+    concurrent = {it.id for it in statements if it.form in LISTENERS}
+    concurrent |= {inner.id for it in statements if it.form in CONCURRENT_FORMS for inner in walk((it,))}
+    received |= {payload for id, payload in seen.consumed_signals if id in concurrent and payload in seen.open_items}
     received |= {payload for payload in seen.stranded_signals if isinstance(payload, int)}
     # The code gets an error in place of a malformed signal.
     valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]

@@ -98,6 +98,15 @@ def test_signal_reaches_the_code_or_stays_buffered():
     assert not kinds(code, replace(both, buffered_signals=1)), "a consumed signal may return to the buffer"
 
 
+def test_open_item_is_a_loss_unless_concurrent_code_can_explain_it():
+    def is_lost(form):
+        code = program(statement("race", 1, [], [statement(form, 2, [statement("wait", 3)])]))
+        seen = completed(1, reports=[("0/1", 0)], accepted_signals=1, consumed_signals=[(3, 1000)], open_items=[1000])
+        return Kind.LOST_SIGNAL in kinds(code, seen)
+
+    assert is_lost("scope") and not is_lost("fan_out")
+
+
 def test_signal_reaches_the_code_once():
     code = program(statement("wait", 1), statement("wait", 3))
     seen = completed(2001, reports=[("0/1", 1000), ("0/3", 1000)], accepted_signals=1, consumed_signals=[(1, 1000)])
