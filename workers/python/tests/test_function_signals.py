@@ -134,6 +134,40 @@ async def test_branch_that_collects_outside_gets_no_signal_twice(app):
     assert await app.resume(code, A, B) == [1, 2]
 
 
+async def test_inner_race_of_a_collecting_branch_returns_the_signal_of_its_loser(app):
+    async def code(_, ctx):
+        collected = []
+
+        async def collect():
+            collected.append(await durable_race(ctx))
+
+        await ctx.race("batch", ctx.scope("collect", collect), ctx.sleep("day", "1d"))
+        return [*collected, await next_signal(ctx, B)]
+
+    await app.run_until("main.batch@1.collect@1.next@1.b@1.wait@1", code, A, B)
+    await send(app, a=0, b=1)
+    assert await app.resume(code, A, B) == [0, 1]
+
+
+async def test_return_of_a_branch_waits_for_a_listener_that_sleeps_first(app):
+    async def code(_, ctx):
+        async def listen():
+            cents = await ctx.wait_for_signal("add", B)
+            await ctx.sleep("pause", 0.2)
+            await ctx.step("pay", app.bank.charge, cents)
+
+        async def branch():
+            asyncio.create_task(listen())
+            await ctx.wait_for_signal("stop", A)
+
+        await ctx.race("first", ctx.scope("branch", branch), ctx.sleep("day", "1d"))
+
+    await app.run_until("main.first@1.branch@1.add@1", code, A, B)
+    await send(app, b=7, a=0)
+    await app.resume(code, A, B)
+    assert app.bank.charges == [7]
+
+
 async def test_race_takes_all_items_before_the_signal_of_its_last_branch(app):
     async def code(_, ctx):
         items = []

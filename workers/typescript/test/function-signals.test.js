@@ -1,6 +1,7 @@
 // A signal that had no effect goes back to the buffer.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { test } from "node:test";
 import { FunctionHistory } from "../dist/src/functions/history.js";
 import { Failure, signalRef } from "../dist/src/index.js";
@@ -99,6 +100,26 @@ const { start } = sharedWorker(node, uses, {
     await ctx.scope("block", () => failBeside(ctx, input)).catch(codeOf);
     return ctx.waitForSignal("next", left, { timeout: "1s" });
   },
+  async nested({ ctx }) {
+    await ctx.waitForSignal("ready", go);
+    const collected = [];
+    const collect = async () => void collected.push(await selects.scopes(ctx));
+    await ctx.race("batch", { collect, day: () => ctx.sleep("day", "1d") });
+    return [...collected, await ctx.waitForSignal("later", right, { timeout: "1s" })];
+  },
+  async sleeps({ ctx, act }) {
+    await ctx.waitForSignal("ready", go);
+    async function listen() {
+      await ctx.waitForSignal("add", left);
+      await ctx.sleep("pause", 200);
+      await act("pay");
+    }
+    async function branch() {
+      void listen();
+      await ctx.waitForSignal("stop", right);
+    }
+    await ctx.race("first", { branch, day: () => ctx.sleep("day", "1d") });
+  },
   async reminds({ ctx, act }) {
     const wait = ctx.waitForSignal("wait", left);
     await Promise.race([wait, ctx.now()]);
@@ -176,6 +197,41 @@ for (const listener of Object.keys(listeners)) {
     assert.equal(await execution.result(), 7);
   });
 }
+
+async function startWithBoth(name) {
+  const execution = await start(name);
+  await execution.signal("left", 1);
+  await execution.signal("right", 2);
+  await execution.signal("go");
+  return execution;
+}
+
+test("the inner race of a collecting branch returns the signal of its loser", async () => {
+  assert.deepEqual(await (await startWithBoth("nested")).result(), [1, 2]);
+});
+
+test("the return of a branch waits for a listener that sleeps first", async () => {
+  const execution = await startWithBoth("sleeps");
+  await execution.result();
+  assert.deepEqual(execution.effects, ["pay"]);
+});
+
+test("a helper that has given its signal back in a race still counts as a loser, as in a replay", async (t) => {
+  const worker = node.worker();
+  const definition = worker.function("returned", { version, uses }, async (_, ctx) => {
+    const take = async (signal) => await ctx.waitForSignal(signal.name, signal);
+    async function branch() {
+      void (async () => await ctx.step("hold", (_, { signal }) => once(signal, "abort")))();
+      await Promise.race([take(left), take(right)]);
+      await ctx.publish("status", "decided");
+    }
+    await ctx.waitForSignal("ready", go);
+    await ctx.race("first", { branch });
+  });
+  const execution = await node.start(t, worker, definition);
+  for (const signal of ["left", "right", "go"]) await execution.signal(signal);
+  await eventOf(execution, "WorkflowCompleted");
+});
 
 const afterRestart = {
   fails: (ctx, apply) =>

@@ -99,6 +99,31 @@ func TestTheLoserOfASelectLeavesNoSignalInARace(t *testing.T) {
 	}
 }
 
+func TestTheReturnOfABranchWaitsForAListenerThatSleepsFirst(t *testing.T) {
+	x := newFixture(t)
+	code := func(f *flow, _ int) (int, error) {
+		branch := orbit.Scope(f, "branch", func(f *flow) (int, error) {
+			orbit.Go(f, func(f *flow) (int, error) {
+				orbit.Wait(f, "add", note).Get()
+				f.Sleep("pause", 200*time.Millisecond).Get()
+				return x.do(f, "pay").Get()
+			})
+			f.Now()
+			return orbit.Wait(f, "stop", proceed).Get()
+		})
+		orbit.Race(f, "first", branch, f.Sleep("hour", time.Hour)).Get()
+		return branch.Get()
+	}
+	x.release(code)
+	x.stop()
+	r := x.start(1)
+	r.send("note", 1)
+	r.send("proceed", 2)
+	x.release(code)
+	r.wantResult(2)
+	x.wantEffects("pay")
+}
+
 func TestAReturnWaitsForTheListener(t *testing.T) {
 	x, resume := newFixture(t), make(chan struct{})
 	slow := func(ctx context.Context, text string) (int, error) { <-resume; return x.effect(ctx, text) }

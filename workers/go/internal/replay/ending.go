@@ -46,6 +46,8 @@ func (h *handling) isEndless(step *Step) bool {
 // isTimeLimit is true for a sleep that only bounds other steps.
 func (s *Step) isTimeLimit() bool {
 	isInBranch := s.parent.parent != nil && s.parent.parent.spec.Kind == Race && !s.parent.hasActed
+	// After a signal inside the branch, a sleep is part of its handling.
+	isInBranch = isInBranch && (s.handling == nil || !s.handling.listener.block.isInside(s.parent))
 	return s.spec.Kind.isSleep() && (s.future.isSelected || s.parent.spec.Kind == Race || isInBranch)
 }
 

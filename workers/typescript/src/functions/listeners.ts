@@ -228,7 +228,9 @@ export function taskOf(step: Step): Strand | undefined {
 }
 
 /** True for a sleep that only bounds other steps. */
-function isTimeLimit({ spec, parent, isRaced }: Step): boolean {
-  const isBranch = parent?.parent?.spec.kind === "race" && !parent.hasEffects;
+function isTimeLimit({ spec, parent, isRaced, handling }: Step): boolean {
+  // After a signal inside the branch, a sleep is part of its handling.
+  const isBranch =
+    parent?.parent?.spec.kind === "race" && !parent.hasEffects && !handling?.block.chain().includes(parent);
   return SLEEPS.includes(spec.kind) && (isRaced || parent?.spec.kind === "race" || isBranch);
 }

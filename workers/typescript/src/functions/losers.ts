@@ -82,6 +82,8 @@ export class Losers {
     for (const { wait } of this.#taken) {
       if (!rivalOf(wait) && !isInRace(wait)) continue;
       this.#finished.push(wait);
+      // In a replay, the helper is still pending.
+      wait.parent!.losingPromises++;
       open.add(wait);
       signals.takeBack(wait, outbox.first);
     }

@@ -10,12 +10,13 @@ import type { Step } from "./step.js";
 
 /**
  * True in a branch of a race that changes an outer variable. The node may stop it just after the code has stored a
- * signal there, so a returned signal would arrive twice.
+ * signal there, so a returned signal would arrive twice. Only the innermost branch counts, or the losers of an inner
+ * race would keep their signals.
  */
 export function isInCollectingBranch(parent: Step): boolean {
   let writes = false;
   for (let block: Step | undefined = parent; block; block = block.parent) {
-    if (writes && block.spec.kind === "race") return true;
+    if (block !== parent && block.spec.kind === "race") return writes;
     writes ||= block.writesOuterVariable;
   }
   return false;

@@ -222,6 +222,8 @@ def _is_time_limit(request: Request) -> bool:
     if request.kind not in SLEEPS:
         return False
     is_branch = scope.parent is not None and scope.parent.kind == "race" and scope.only_waits
+    # After a signal inside the branch, a sleep is part of its handling.
+    is_branch = is_branch and not (request.handling and scope in request.handling.scope.chain())
     is_raced = task is not None and task.is_raced and step_of(task) is request
     return request.is_time_limit or scope.kind == "race" or is_branch or is_raced
 

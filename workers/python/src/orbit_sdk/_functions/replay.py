@@ -481,7 +481,10 @@ class Replay:
 
 
 def _is_collected(wait: Request) -> bool:
-    """A race may stop a branch just after it has stored a signal outside. That signal must not arrive again."""
+    """A race may stop a branch just after it has stored a signal outside. That signal must not arrive again.
+
+    Only the innermost branch counts, or the losers of an inner race would keep their signals.
+    """
     scopes = list(wait.scope.chain())
-    races = [index for index, scope in enumerate(scopes) if scope.kind == "race"]
-    return bool(races) and any(scope.may_collect for scope in scopes[: races[-1]])
+    races = [index for index, scope in enumerate(scopes) if index and scope.kind == "race"]
+    return bool(races) and any(scope.may_collect for scope in scopes[: races[0]])
