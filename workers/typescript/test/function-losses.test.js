@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { z } from "zod";
 import { Failure, signalRef, StepFailed } from "../dist/src/index.js";
 import { eventOf, eventsOf, sharedNode, sharedWorker } from "./function-support.js";
+import { serve, version } from "./support.js";
 
 const node = sharedNode();
 const [go, add] = [signalRef("go"), signalRef("add")];
@@ -176,6 +177,25 @@ for (const input of ["step", "failure"]) {
     assert.equal((await eventOf(execution, "WorkflowCompleted")).output, "fast");
   });
 }
+
+test("a return with an unhandled failure suspends before a listener's next step", async (t) => {
+  allowRejections(t);
+  const worker = node.worker();
+  const definition = worker.function("ending", { version, uses: [add] }, async (_, ctx) => {
+    void (async () => {
+      await ctx.waitForSignal("wait", add);
+      await ctx.step("apply", () => {});
+    })();
+    await ctx.now();
+    void refuse();
+  });
+  await node.client.deploy(definition);
+  const execution = await node.client.start("ending", null);
+  await execution.signal("add");
+  serve(t, worker);
+  assert.match((await eventOf(execution, "StepSuspended")).error.message, /never handles the failure REFUSED/);
+  assert.ok(!(await eventsOf(execution, "StepAdded")).some(({ step }) => step === "main.apply@1"));
+});
 
 test("listeners, losers and cancelled steps may be open at a return", async () => {
   const execution = await start("abandons");

@@ -97,6 +97,11 @@ export class Listeners {
 
   constructor(private readonly replay: Replay) {}
 
+  /** True if a block has returned, and waits for its listeners. */
+  get delaysEnd(): boolean {
+    return this.#endings.size > 0;
+  }
+
   /** Takes the records inside finished blocks. */
   noteWaits(records: readonly StepRecord[]): void {
     for (const record of records) if (specOf(record).kind === "await") this.#noteWait(record.step);

@@ -23,6 +23,7 @@ export class Outbox {
 
   /** True if the entries start an effect and end no block, so that the function has more to do in any case. */
   get keepsBusy(): boolean {
+    if (this.replay.listeners.delaysEnd) return false;
     const ends = ({ entry, step }: Item): boolean => entry.action === "return" || step.spec.kind === "continue_as_new";
     return this.added().some(({ spec }) => EFFECTS.includes(spec.kind)) && !this.#withheld.some(ends);
   }
