@@ -99,6 +99,11 @@ export class Listeners {
 
   constructor(private readonly replay: Replay) {}
 
+  /** True if a block has returned, and waits for its listeners. */
+  get delaysEnd(): boolean {
+    return this.#endings.size > 0;
+  }
+
   /** Takes the records inside finished blocks. */
   noteWaits(records: readonly StepRecord[]): void {
     for (const record of records) if (specOf(record).kind === "await") this.#noteWait(record.step);
@@ -230,7 +235,9 @@ export function taskOf(step: Step): Strand | undefined {
 }
 
 /** True for a sleep that only bounds other steps. */
-function isTimeLimit({ spec, parent, isRaced }: Step): boolean {
-  const isBranch = parent?.parent?.spec.kind === "race" && !parent.hasEffects;
+function isTimeLimit({ spec, parent, isRaced, handling }: Step): boolean {
+  // After a signal inside the branch, a sleep is part of its handling.
+  const isBranch =
+    parent?.parent?.spec.kind === "race" && !parent.hasEffects && !handling?.block.chain().includes(parent);
   return SLEEPS.includes(spec.kind) && (isRaced || parent?.spec.kind === "race" || isBranch);
 }

@@ -99,6 +99,8 @@ export class Losers {
       if (!isUnused(wait) || (!rivalOf(wait) && !isInRace(wait))) continue;
       if (isGathered(wait)) this.#stall(wait);
       this.#finished.push(wait);
+      // In a replay, the helper is still pending.
+      wait.parent!.losingPromises++;
       open.add(wait);
       signals.takeBack(wait, outbox.first);
     }
