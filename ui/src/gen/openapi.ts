@@ -139,6 +139,7 @@ export interface components {
         BatchFilter: {
             attention?: boolean | null;
             attr?: string[] | null;
+            attr_in?: string[] | null;
             compare?: string[] | null;
             error_code?: string | null;
             finished_since?: string | number | null;
@@ -153,7 +154,7 @@ export interface components {
             until?: string | number | null;
             version?: string | null;
             workflow?: string | null;
-            workflows?: string | null;
+            workflows?: string[] | null;
         } & {
             [key: string]: string | number | boolean;
         };
