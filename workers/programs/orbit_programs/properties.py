@@ -167,16 +167,16 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     flags = {it.id for it in case.program.statements() if it.form in VARIABLES}
     received = {payload for _, payload in _received(expected, seen)}
     received |= {payload for id, payload in seen.consumed_signals if id in flags}
+    # The code gets an error in place of a malformed signal.
+    valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
+    malformed = len(seen.consumed_signals) - len(valid)
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
     # The same holds for one of several concurrent tasks or scopes.
     statements = list(case.program.statements())
     concurrent = {it.id for it in statements if it.form in LISTENERS}
     concurrent |= {inner.id for it in statements if it.form in CONCURRENT_FORMS for inner in walk((it,))}
-    received |= {payload for id, payload in seen.consumed_signals if id in concurrent and payload in seen.open_items}
-    received |= {payload for payload in seen.stranded_signals if isinstance(payload, int)}
-    # The code gets an error in place of a malformed signal.
-    valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
-    malformed = len(seen.consumed_signals) - len(valid)
+    received |= {payload for id, payload in valid if id in concurrent and payload in seen.open_items}
+    received |= {payload for _, payload in valid if payload in seen.stranded_signals}
     if seen.accepted_signals == seen.buffered_signals + len(received) + malformed:
         return
     lost = [(id, payload) for id, payload in valid if payload not in received]
