@@ -94,6 +94,11 @@ class Page(HTMLParser):
                 self.links.add(value)
 
 
+def without_code(text: str) -> str:
+    """The text with its line numbers kept and its code left out. In Go, `f[T](x)` is a call."""
+    return CODE_OR_LINK.sub(lambda match: "\n" * match[0].count("\n") if match["ticks"] else match[0], text)
+
+
 def missing_files(root: Path) -> Iterator[str]:
     """A file that git ignores is missing, because a clone would lack it."""
     command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
@@ -102,7 +107,7 @@ def missing_files(root: Path) -> Iterator[str]:
     }
     targets = files | {folder.as_posix() for name in files for folder in Path(name).parents}
     for page in sorted(name for name in files if name.endswith(".md") and not FOREIGN.search(name)):
-        for number, line in enumerate((root / page).read_text(encoding="utf-8").splitlines(), 1):
+        for number, line in enumerate(without_code((root / page).read_text(encoding="utf-8")).splitlines(), 1):
             for link in re.findall(r"\]\(([^)\s]+)\)", line):
                 path = link.partition("#")[0]
                 if path and not re.search("://|^mailto:", path) and resolve(page, path) not in targets:

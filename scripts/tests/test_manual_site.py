@@ -40,7 +40,7 @@ def test_pages_that_the_readme_does_not_reach_are_reported(tmp_path):
 def test_links_to_missing_and_ignored_files_are_reported_in_any_page(tmp_path):
     (tmp_path / "sdk").mkdir()
     (tmp_path / "sdk/a.md").write_text(
-        "[a](a.md#b) [b](../sdk/) [c](https://example.com/c.md)\n[d](d.md) [e](../built)"
+        "[a](a.md#b) [b](../sdk/) [c](https://example.com/c.md)\n[d](d.md) [e](../built)\n```go\nf[T](x)\n```"
     )
     (tmp_path / ".gitignore").write_text("built")
     (tmp_path / "built").touch()
