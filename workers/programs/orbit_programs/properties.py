@@ -169,6 +169,9 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
         yield Violation(Kind.LOST_SIGNAL, f"{payload} has only set a variable, and has not reached the next run")
     for payload in seen.recounted_signals:
         yield Violation(Kind.WRONG_SIGNAL, f"{payload} has been counted, and has also reached the next run")
+    # The code gets an error in place of a malformed signal.
+    valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
+    malformed = len(seen.consumed_signals) - len(valid)
     flags = {it.id for it in case.program.statements() if it.form in VARIABLES}
     received = {payload for _, payload in _received(expected, seen)}
     received |= {payload for id, payload in seen.consumed_signals if id in flags}
@@ -177,11 +180,8 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     statements = list(case.program.statements())
     concurrent = {it.id for it in statements if it.form in LISTENERS}
     concurrent |= {inner.id for it in statements if it.form in CONCURRENT_FORMS for inner in walk((it,))}
-    received |= {payload for id, payload in seen.consumed_signals if id in concurrent and payload in seen.open_items}
+    received |= {payload for id, payload in valid if id in concurrent and payload in seen.open_items}
     received |= {payload for payload in seen.stranded_signals if isinstance(payload, int)}
-    # The code gets an error in place of a malformed signal.
-    valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
-    malformed = len(seen.consumed_signals) - len(valid)
     if seen.accepted_signals == seen.buffered_signals + len(received) + malformed:
         return
     lost = [(id, payload) for id, payload in valid if payload not in received]

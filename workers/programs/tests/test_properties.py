@@ -107,6 +107,13 @@ def test_open_item_is_a_loss_unless_concurrent_code_can_explain_it():
     assert is_lost("scope") and not is_lost("fan_out")
 
 
+def test_malformed_signal_of_concurrent_code_may_be_an_open_item():
+    code = program(statement("race", 1, [], [statement("fan_out", 2, [statement("malformed_wait", 3)])]))
+    payload = {"due": "tomorrow"}
+    seen = completed(1, reports=[("0/1", 0)], accepted_signals=1, consumed_signals=[(3, payload)], open_items=[payload])
+    assert not kinds(code, seen)
+
+
 def test_signal_reaches_the_code_once():
     code = program(statement("wait", 1), statement("wait", 3))
     seen = completed(2001, reports=[("0/1", 1000), ("0/3", 1000)], accepted_signals=1, consumed_signals=[(1, 1000)])
