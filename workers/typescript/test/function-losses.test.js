@@ -52,6 +52,24 @@ const { start } = sharedWorker(node, [go, add, due], {
     [1, 2].forEach(send);
     if (input === "running" || input === "scoped") await act("ship");
   },
+  async hides({ ctx, input, act }) {
+    const listen = async () => await ctx.waitForSignal("listen", add);
+    await Promise.all([Promise.race([listen(), ctx.now()]), act("pay")]);
+    [1].forEach(async () => await ctx.step("mail", hang));
+    if (input === "running") await act("ship");
+  },
+  async shares({ ctx, input, act }) {
+    const paid = (async () => await act("pay"))();
+    const slow = async () => await ctx.step("slow", hang);
+    async function loser() {
+      await paid;
+      if (input === "deferred") for (let tick = 0; tick < 20; tick++) await null;
+      await slow();
+    }
+    await Promise.race([loser(), ctx.now()]);
+    await paid;
+    if (input === "running") await act("ship");
+  },
   async abandons({ ctx }) {
     const helper = async () => await ctx.step("slow", hang);
     void ctx.waitForSignal("listen", add).then(helper);
@@ -167,6 +185,20 @@ for (const input of ["now", "deferred", "sleeping", "running", "scoped"]) {
     const { error } = await eventOf(execution, "StepSuspended");
     assert.match(error.message, /(mail|pause)\S* at function-[a-z.]+:\d+ (is not|was never) awaited/);
     await execution.cancel();
+  });
+}
+
+for (const input of ["now", "running"]) {
+  test(`the pending loser of a race hides no work that is not awaited: ${input}`, async () => {
+    const execution = await start("hides", input);
+    assert.match((await eventOf(execution, "StepSuspended")).error.message, /mail.* is not awaited/);
+    await execution.cancel();
+  });
+}
+
+for (const input of ["now", "deferred", "running"]) {
+  test(`a loser may go on after a result that it shares with the returning code: ${input}`, async () => {
+    await eventOf(await start("shares", input), "WorkflowCompleted");
   });
 }
 

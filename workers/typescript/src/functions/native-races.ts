@@ -94,7 +94,7 @@ function track(
       step.updateIgnored();
     }
     // A promise does not show which steps it waits for.
-    if (block.losingPromises > 0) for (const step of block.block?.open ?? []) step.mayBeLoser = true;
+    if (block.losingPromises > 0) for (const step of block.block?.open ?? []) step.openAtLoss = step;
   };
   for (const member of pending) {
     // The `then` of another thenable may start its work again.

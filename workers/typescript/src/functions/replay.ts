@@ -65,6 +65,7 @@ export class Replay {
   readonly carryOver: CarryOver;
   readonly journal: Journal;
   readonly root: Step;
+  readonly hasSignals: boolean;
   /** The number of recorded steps that the code must request. */
   readonly requiredSteps: number;
   /** Fails the activation. The code cannot catch it, and gets no further result. */
@@ -95,7 +96,6 @@ export class Replay {
   /** A block changes an outer variable, so a sample of the finished blocks is not enough for later replays. */
   #hasOuterWrites = false;
   #inTurn = false;
-  readonly #hasSignals: boolean;
 
   constructor(
     readonly definition: FunctionDefinition,
@@ -112,9 +112,9 @@ export class Replay {
     if (options.reentry) this.#reenter(options.reentry);
     const createTrial = (all: readonly StepRecord[], fields: Partial<ReplayOptions> = {}): Replay =>
       new Replay(definition, invocation, all, { ...options, ...fields, isTrial: true });
-    this.#hasSignals = !!definition.uses?.some((used) => "kind" in used && used.kind === "signal");
-    if (this.#hasSignals) this.listeners.noteWaits(inner);
-    this.carryOver = new CarryOver(this, this.#hasSignals && !options.isTrial ? createTrial : undefined);
+    this.hasSignals = !!definition.uses?.some((used) => "kind" in used && used.kind === "signal");
+    if (this.hasSignals) this.listeners.noteWaits(inner);
+    this.carryOver = new CarryOver(this, this.hasSignals && !options.isTrial ? createTrial : undefined);
     if (options.isTrial) return;
     const isSampled = !!options.isSampled;
     if (!isSampled) {
@@ -158,7 +158,7 @@ export class Replay {
     if (this.lookahead?.current) return this.lookahead.beginTurn();
     if (this.carryOver.trial) return this.carryOver.trial.beginTurn();
     followRejectionListeners();
-    if (this.#hasSignals) followPromises(() => this.listeners.current());
+    if (this.hasSignals) followPromises(() => this.listeners.current());
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
     if (this.turn++ === 0) return this.enter(this.root, () => this.#main());

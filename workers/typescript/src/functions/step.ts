@@ -79,8 +79,8 @@ export class Step {
   group?: Strand;
   /** It has lost a native race. */
   isLoser = false;
-  /** It was open when a promise lost a native race, or the result of such a step has led to it. */
-  mayBeLoser = false;
+  /** The step that was open when a promise lost a native race: this one, or one whose result has led to it. */
+  openAtLoss?: Step;
   /** It is a wait for a signal or a timer, or a block with one. */
   hasWaited = false;
   /** The waits whose results have led to it. */
