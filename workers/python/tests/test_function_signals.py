@@ -12,7 +12,7 @@ from orbit_sdk import Done, Failure, Signal, StepFailed, SyncClient
 from orbit_sdk._functions.activation import Activation
 from orbit_sdk._functions.replay import Replay
 
-A, B = Signal("a", int), Signal("b", int)
+A, B, C = Signal("a", int), Signal("b", int), Signal("c", int)
 
 
 def branches(ctx):
@@ -349,12 +349,12 @@ async def test_redrive_gives_a_loser_its_signal_again(app):
     assert await app.redrive(code, A, B) == [0, 1]
 
 
-def signal_before_the_failure(monkeypatch, app, send):
-    """Calls `send` with the execution after the code has failed a block, and before the node gets that entry."""
+def signal_before(action, monkeypatch, app, send):
+    """Calls `send` with the execution after the code has made such an entry, and before the node gets it."""
     send_update = Activation._send_update
 
     def delayed(self, replay):
-        if any(entry.action == "fail" for entry in replay.outbox):
+        if any(entry.action == action for entry in replay.outbox):
             monkeypatch.setattr(Activation, "_send_update", send_update)
             with SyncClient(app.address) as client:
                 send(client.execution(app.execution.id))
@@ -390,9 +390,34 @@ async def test_signal_during_a_failure_reaches_the_next_wait(app, either, monkey
 
     await park(app, code)
     await send(app, a=0)
-    signal_before_the_failure(monkeypatch, app, lambda execution: execution.signal("b", 1))
+    signal_before("fail", monkeypatch, app, lambda execution: execution.signal("b", 1))
     assert await app.resume(code, A, B, worker=either) == 1
     assert "may be lost" not in caplog.text
+
+
+@pytest.mark.parametrize("end", ["cancel", "return"])
+@pytest.mark.parametrize("wait", ["wait", "helper"])
+async def test_loser_takes_no_signal_while_its_block_acts_and_is_stopped(app, monkeypatch, wait, end):
+    async def code(_, ctx):
+        async def block():
+            tasks = map(asyncio.ensure_future, (LISTENERS[wait](ctx), ctx.wait_for_signal("act", A)))
+            await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            await ctx.publish("report", 1)
+
+        async def outer():
+            tasks = [asyncio.ensure_future(it) for it in (ctx.scope("block", block), ctx.wait_for_signal("stop", C))]
+            await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            if end == "cancel":
+                tasks[0].cancel()
+                await ctx.sleep("pause", 0.001)
+
+        await ctx.scope("outer", outer)
+        return await next_signal(ctx, B)
+
+    await park(app, code, C)
+    await send(app, a=0, c=0)
+    signal_before(end, monkeypatch, app, lambda execution: execution.signal("b", 1))
+    assert await app.resume(code, A, B, C) == 1
 
 
 @pytest.mark.parametrize("wait", LISTENERS)
@@ -404,7 +429,7 @@ async def test_signal_during_a_failure_reaches_the_listener_after_a_redrive(app,
 
     await park(app, code)
     await send(app, a=0)
-    signal_before_the_failure(monkeypatch, app, lambda execution: execution.signal("b", 1))
+    signal_before("fail", monkeypatch, app, lambda execution: execution.signal("b", 1))
     async with app.serve(code, A, B):
         await event(app.execution, "SignalReturned")
         await event(app.execution, "WorkflowFailed")
@@ -420,7 +445,7 @@ async def test_failure_leaves_a_signal_in_a_race_for_the_redrive(app, monkeypatc
 
     await park(app, code)
     await send(app, a=0)
-    signal_before_the_failure(monkeypatch, app, lambda execution: execution.signal("b", 1))
+    signal_before("fail", monkeypatch, app, lambda execution: execution.signal("b", 1))
     async with app.serve(code, A, B):
         await event(app.execution, "WorkflowFailed")
     is_fixed = True

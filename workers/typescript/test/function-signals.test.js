@@ -42,19 +42,24 @@ const listeners = {
   helper: async (ctx) => await ctx.waitForSignal("wait", left),
   race: (ctx) => ctx.race("first", { wait: () => ctx.waitForSignal("wait", left) }).then(({ value }) => value),
 };
-/** The ids of the executions that have failed, and so got their signal. */
-const failed = new Set();
+/** The ids of the executions that have got their signal from `signalOnce`. */
+const signalled = new Set();
 
-/** Fails once. The signal arrives after the last result, and before the node gets the entry. */
+/** The signal arrives after the last result, and before the node gets the entries of this turn. */
+function signalOnce({ executionId }) {
+  const command = ["signal", executionId, "left", "7", "--address", `http://${node.httpAddress}`];
+  if (!signalled.has(executionId)) execFileSync(orbit, command);
+  signalled.add(executionId);
+}
+
+/** Fails once. */
 async function failBeside(ctx, listener) {
   const received = listeners[listener](ctx);
   await ctx.waitForSignal("ready", go);
   try {
-    await ctx.step("pay", () => failed.has(ctx.executionId) || Promise.reject(new Failure("REFUSED", FINAL)));
+    await ctx.step("pay", () => signalled.has(ctx.executionId) || Promise.reject(new Failure("REFUSED", FINAL)));
   } catch (error) {
-    const command = ["signal", ctx.executionId, "left", "7", "--address", `http://${node.httpAddress}`];
-    if (!failed.has(ctx.executionId)) execFileSync(orbit, command);
-    failed.add(ctx.executionId);
+    signalOnce(ctx);
     throw error;
   }
   return await received;
@@ -98,6 +103,18 @@ const { start } = sharedWorker(node, uses, {
   declines: ({ ctx, input }) => failBeside(ctx, input),
   async catches({ ctx, input }) {
     await ctx.scope("block", () => failBeside(ctx, input)).catch(codeOf);
+    return ctx.waitForSignal("next", left, { timeout: "1s" });
+  },
+  async stops({ ctx, input: { loser, end } }) {
+    await ctx.scope("outer", async () => {
+      const block = ctx.scope("block", async () => {
+        await Promise.race([listeners[loser](ctx), ctx.publish("act", 0)]);
+        await ctx.publish("report", 1);
+      });
+      await Promise.race([block, ctx.publish("stop", 0)]);
+      signalOnce(ctx);
+      if (end === "cancel") block.cancel();
+    });
     return ctx.waitForSignal("next", left, { timeout: "1s" });
   },
   async nested({ ctx }) {
@@ -196,6 +213,14 @@ for (const listener of Object.keys(listeners)) {
     await execution.redrive();
     assert.equal(await execution.result(), 7);
   });
+}
+
+for (const loser of ["wait", "helper"]) {
+  for (const end of ["cancel", "return"]) {
+    test(`a loser takes no signal while its block acts and is stopped: ${loser}, ${end}`, async () => {
+      assert.equal(await (await start("stops", { loser, end })).result(), 7);
+    });
+  }
 }
 
 async function startWithBoth(name) {

@@ -99,6 +99,51 @@ func TestTheLoserOfASelectLeavesNoSignalInARace(t *testing.T) {
 	}
 }
 
+func TestALoserTakesNoSignalWhileItsBlockActsAndIsStopped(t *testing.T) {
+	listen := func(f *flow) *orbit.Future[int] { return orbit.Wait(f, "listen", note) }
+	losers := map[string]func(f *flow) *orbit.Future[int]{
+		"Wait": listen,
+		"Go": func(f *flow) *orbit.Future[int] {
+			return orbit.Go(f, func(f *flow) (int, error) { return listen(f).Get() })
+		},
+	}
+	for kind, loser := range losers {
+		for _, end := range []string{"cancel", "return"} {
+			t.Run(kind+"/"+end, func(t *testing.T) {
+				x, stop := newFixture(t), orbit.SignalRef[int]("stop")
+				stopping, resume := make(chan bool, 10), make(chan struct{})
+				outer := func(f *flow) (int, error) {
+					block := orbit.Scope(f, "block", func(f *flow) (int, error) {
+						orbit.Select(f, loser(f), orbit.Wait(f, "act", proceed))
+						return x.do(f, "pay").Get()
+					})
+					orbit.Select(f, block, orbit.Wait(f, "stop", stop))
+					stopping <- true
+					<-resume
+					if end == "cancel" {
+						block.Cancel()
+					}
+					return 0, nil
+				}
+				code := func(f *flow, _ int) (int, error) {
+					orbit.Scope(f, "outer", outer).Get()
+					return orbit.Wait(f, "next", note, orbit.Timeout(time.Second)).Get()
+				}
+				r := x.launch(code, orbit.Uses(stop))
+				r.await("StepAdded", "listen")
+				x.stop()
+				r.send("proceed", 0)
+				r.send("stop", 0)
+				x.release(code, orbit.Uses(stop))
+				<-stopping
+				r.send("note", 7)
+				close(resume)
+				r.wantResult(7)
+			})
+		}
+	}
+}
+
 func TestTheReturnOfABranchWaitsForAListenerThatSleepsFirst(t *testing.T) {
 	x := newFixture(t)
 	code := func(f *flow, _ int) (int, error) {

@@ -281,6 +281,7 @@ func (r *Replay) stop(step *Step) {
 	}
 	step.isCancelled = true
 	r.returnUnread(step)
+	r.cancelLosers(step)
 	r.leave(step)
 	if step.result != nil {
 		r.revoke(step)

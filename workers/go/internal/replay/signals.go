@@ -70,6 +70,21 @@ func (r *Replay) returnUnread(step *Step) {
 			r.revoke(inner)
 		}
 		r.returnUnread(inner)
+		r.cancelLosers(inner)
+	}
+}
+
+// cancelLosers precedes the entry that stops a block. A loser can take a signal while an action of its block is being
+// sent, and the stop would not return that.
+func (r *Replay) cancelLosers(step *Step) {
+	// The result of a direct step would close a race.
+	if step.block == nil || !r.definition.HasSignals || step.spec.Kind == Race {
+		return
+	}
+	for _, inner := range step.block.open.sorted() {
+		if inner.spec.Kind == Await && inner.spec.Key == nil && inner.future.isGivenUp() {
+			r.stop(inner)
+		}
 	}
 }
 

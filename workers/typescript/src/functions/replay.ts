@@ -352,7 +352,7 @@ export class Replay {
   stop(step: Step): void {
     if (step.isCancelled) return;
     step.isCancelled = true;
-    this.signals.onEnd(step);
+    this.signals.onStop(step);
     this.open.leave(step);
     if (step.isReplaced) return step.onResult?.(step.result!);
     if (step.hasResult) return this.signals.revoke(step);

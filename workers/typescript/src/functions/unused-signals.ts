@@ -4,6 +4,7 @@
 // awaits, or of a wait that has lost a native race, so those are cancelled here. A replay needs no record of that
 // choice: the step then has the result STEP_CANCELLED, which nothing awaits either.
 import { BLOCKS } from "./journal.js";
+import { isAbandoned } from "./losers.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import type { Step } from "./step.js";
@@ -58,14 +59,23 @@ export class UnusedSignals {
     }
   }
 
-  /** Call it before the entry that ends or cancels the block. */
+  /** Call it before the entry that ends the block. */
   onEnd(block: Step): void {
     for (const step of [...(block.block?.ignored ?? [])]) if (step.isDelivered) this.revoke(step);
     // An inserted wait can have moved `seen` past a result that is still queued.
     const isUnseen = ({ isWithheld, result }: Step): boolean => isWithheld || (!!result && result.seq < this.seen);
     for (const step of [...(block.block?.open ?? [])]) if (isUnseen(step)) this.revoke(step);
     this.replay.losers.onEnd(block);
-    for (const step of [...(block.block?.open ?? [])]) if (step.block) this.onEnd(step);
+    for (const step of [...(block.block?.open ?? [])]) if (step.block) this.onStop(step);
+  }
+
+  /**
+   * Call it before the entry that stops the block. A loser can take a signal while an action of its block is being
+   * sent, and the stop would not return that.
+   */
+  onStop(block: Step): void {
+    this.onEnd(block);
+    for (const step of [...(block.block?.open ?? [])]) if (isAbandoned(step)) this.#cancelWait(step);
   }
 
   /**
@@ -75,12 +85,16 @@ export class UnusedSignals {
   onFailure(block: Step): void {
     for (const step of [...(block.block?.open ?? [])]) {
       if (step.block) this.onFailure(step);
-      // A keyed signal cannot go back, and the result of a direct step would close its race.
-      const mayReturn = step.spec.kind === "await" && step.spec.key === undefined && block.spec.kind !== "race";
-      if (!mayReturn || step.isStopping || step.isSkipped) continue;
-      if (step.hasResult) this.revoke(step);
-      else this.cancel(step);
+      this.#cancelWait(step);
     }
+  }
+
+  #cancelWait(step: Step): void {
+    // A keyed signal cannot go back, and the result of a direct step would close its race.
+    const mayReturn = step.spec.kind === "await" && step.spec.key === undefined && step.parent!.spec.kind !== "race";
+    if (!mayReturn || step.isStopping || step.isSkipped) return;
+    if (step.hasResult) this.revoke(step);
+    else this.cancel(step);
   }
 
   /** Cancels the losers whose rivals the code now waits for. Call it when the code is blocked. */

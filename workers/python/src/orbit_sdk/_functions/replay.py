@@ -418,7 +418,7 @@ class Replay:
         self.signals.note_stop(request)
         self.unread.discard(request)
         if request.inner:
-            self.unread.give_back_in(request.inner)
+            self.unread.stop(request.inner)
         self.forget(request)
         if self.is_added(request):
             self.gate.note_cancel(request)

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 from .._gen import worker_pb2 as pb
 from .background import WAITS
 from .loop import Scope, Task
+from .losers import loser_around
 from .step import Request, step_of
 
 if TYPE_CHECKING:
@@ -57,8 +58,21 @@ class UnreadResults:
         for request in (replay.open[key] for key in scope.open_steps):
             if request.inner:
                 self.give_back_in(request.inner, is_failure=is_failure)
+                self._cancel_losers_in(request.inner)
             elif is_failure and _may_take_signal(request) and replay.is_added(request):
                 request.cancel_entry = replay.emit_cancel(request)
+
+    def stop(self, block: Scope) -> None:
+        """Precedes the entry that cancels the block."""
+        self.give_back_in(block)
+        self._cancel_losers_in(block)
+
+    def _cancel_losers_in(self, stopped: Scope) -> None:
+        """A loser can take a signal while an action of its block is being sent. The stop would not return that."""
+        replay = self._replay
+        for wait in (replay.open[key] for key in stopped.open_steps):
+            if _may_take_signal(wait) and not wait.revocable_seq and loser_around(wait) and replay.is_added(wait):
+                wait.cancel_entry = replay.emit_cancel(wait)
 
     def take(self, scope: Scope) -> list[Request]:
         """In history order, because a replay receives results in the order of their requests."""

@@ -49,7 +49,7 @@ def _time_out(replay: "Replay", request: Request, task: Task) -> Generator[Any, 
     """Stops a step after a timeout. If it has finished with an effect meanwhile, the code gets its result."""
     request.future = replay.loop.create_future()
     if request.inner:
-        replay.unread.give_back_in(request.inner)
+        replay.unread.stop(request.inner)
     request.cancel_entry = replay.emit_cancel(request)
     replay.decided.add(request.key)
     try:
