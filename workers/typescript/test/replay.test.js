@@ -363,7 +363,8 @@ test("a replay sends the cancel that a crash has lost, and delivers the second r
 
 test("a cancelled wait keeps a result that an older worker has delivered, or that an older node sends", async () => {
   const { entries } = await replay(cancelsWait, cancelledWait({ isRevocable: true, hasLaterStep: true }));
-  assert.deepEqual(entries, [{ action: "return", step: "main", payload: "7", seen: 3 }]);
+  assert.match(entries[0].step, /^main\.signal_overlap@/);
+  assert.deepEqual(entries.slice(1), [{ action: "return", step: "main", payload: "7", seen: 3 }]);
   const live = await replay(cancelsWait, cancelledWait({}));
   live.receive({ step: "main.pause@1", seq: 3 });
   assert.deepEqual((await settle(live)).entries.slice(1), entries);
