@@ -395,6 +395,25 @@ async def test_signal_during_a_failure_reaches_the_next_wait(app, either, monkey
     assert "may be lost" not in caplog.text
 
 
+@pytest.mark.parametrize("is_caught", [True, False])
+async def test_signal_during_the_failure_of_another_branch_is_kept(app, monkeypatch, is_caught):
+    is_fixed = False
+
+    async def code(_, ctx):
+        payment = ctx.scope("payment", lambda: fail_beside(ctx, lambda ctx: ctx.sleep("day", "1d"), lambda: is_fixed))
+        with suppress(StepFailed if is_caught else ()):
+            return (await ctx.race("first", payment, ctx.scope("other", lambda: listen(ctx)))).value
+        return await next_signal(ctx, B)
+
+    await park(app, code)
+    await send(app, a=0)
+    signal_before("fail", monkeypatch, app, lambda execution: execution.signal("b", 1))
+    async with app.serve(code, A, B):
+        await event(app.execution, "WorkflowCompleted" if is_caught else "WorkflowFailed")
+    is_fixed = True
+    assert await (app.execution.result() if is_caught else app.redrive(code, A, B)) == 1
+
+
 @pytest.mark.parametrize("end", ["cancel", "return"])
 @pytest.mark.parametrize("wait", ["wait", "helper"])
 async def test_loser_takes_no_signal_while_its_block_acts_and_is_stopped(app, monkeypatch, wait, end):

@@ -54,7 +54,7 @@ function signalOnce({ executionId }) {
 
 /** Fails once. */
 async function failBeside(ctx, listener) {
-  const received = listeners[listener](ctx);
+  const received = listener ? listeners[listener](ctx) : ctx.sleep("day", "1d");
   await ctx.waitForSignal("ready", go);
   try {
     await ctx.step("pay", () => signalled.has(ctx.executionId) || Promise.reject(new Failure("REFUSED", FINAL)));
@@ -103,6 +103,15 @@ const { start } = sharedWorker(node, uses, {
   declines: ({ ctx, input }) => failBeside(ctx, input),
   async catches({ ctx, input }) {
     await ctx.scope("block", () => failBeside(ctx, input)).catch(codeOf);
+    return ctx.waitForSignal("next", left, { timeout: "1s" });
+  },
+  async branches({ ctx, input: isCaught }) {
+    const race = ctx.race("first", {
+      payment: () => failBeside(ctx),
+      other: async () => await listeners.wait(ctx),
+    });
+    if (!isCaught) return (await race).value;
+    await race.catch(codeOf);
     return ctx.waitForSignal("next", left, { timeout: "1s" });
   },
   async stops({ ctx, input: { loser, end } }) {
@@ -211,6 +220,18 @@ for (const listener of Object.keys(listeners)) {
     await assert.rejects(execution.result(), { code: "REFUSED" });
     assert.equal((await eventsOf(execution, "SignalReturned")).length, listener === "race" ? 0 : 1);
     await execution.redrive();
+    assert.equal(await execution.result(), 7);
+  });
+}
+
+for (const isCaught of [true, false]) {
+  test(`a signal during the failure of another branch is kept: ${isCaught ? "caught" : "redriven"}`, async () => {
+    const execution = await start("branches", isCaught);
+    await execution.signal("go");
+    if (!isCaught) {
+      await assert.rejects(execution.result(), { code: "REFUSED" });
+      await execution.redrive();
+    }
     assert.equal(await execution.result(), 7);
   });
 }

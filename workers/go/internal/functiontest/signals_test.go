@@ -258,6 +258,26 @@ func TestASignalDuringAFailureReachesTheListenerAfterARedrive(t *testing.T) {
 	}
 }
 
+func TestASignalDuringTheFailureOfAnotherBranchReachesTheNextWait(t *testing.T) {
+	failing, resume := make(chan bool, 10), make(chan struct{})
+	r := newFixture(t).launch(func(f *flow, _ int) (int, error) {
+		payment := orbit.Scope(f, "payment", func(f *flow) (int, error) {
+			orbit.Wait(f, "ready", proceed).Get()
+			failing <- true
+			<-resume
+			return 0, orbit.Fail("DECLINED", nil)
+		})
+		other := orbit.Scope(f, "other", func(f *flow) (int, error) { return orbit.Wait(f, "listen", note).Get() })
+		orbit.Race(f, "first", payment, other).Get()
+		return orbit.Wait(f, "next", note, orbit.Timeout(time.Second)).Get()
+	})
+	r.send("proceed", 0)
+	<-failing
+	r.send("note", 7)
+	close(resume)
+	r.wantResult(7)
+}
+
 func TestASignalThatOnlySetAFlagReachesTheNextRun(t *testing.T) {
 	r := newFixture(t).launch(func(f *flow, _ int) (int, error) {
 		if f.Run() > 1 {

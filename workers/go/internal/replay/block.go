@@ -106,10 +106,13 @@ func (r *Replay) endWithFailure(step *Step, outcome *Outcome) {
 }
 
 func (r *Replay) end(step *Step, entry Entry) {
-	if entry.Action == "fail" {
-		r.cancelWaits(step)
-	} else {
+	switch {
+	case entry.Action != "fail":
 		r.returnUnread(step)
+	case step.parent != nil && step.parent.spec.Kind == Race:
+		r.cancelWaits(step.parent) // A branch fails its race, and so the other branches.
+	default:
+		r.cancelWaits(step)
 	}
 	entry.Step = step.key
 	r.push(step, entry)

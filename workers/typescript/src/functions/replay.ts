@@ -476,7 +476,8 @@ export class Replay {
       const entry = toEntry();
       if (!entry || this.failure) return;
       this.signals.onEnd(step);
-      if (entry.action === "fail") this.signals.onFailure(step);
+      // A branch fails its race, and so the other branches.
+      if (entry.action === "fail") this.signals.onFailure(step.parent?.spec.kind === "race" ? step.parent : step);
       this.outbox.push(step, entry);
       this.open.leave(step);
     } catch (error) {

@@ -259,6 +259,8 @@ class Replay:
         if not scope.is_closed:
             scope.has_failed = entry.action == "fail"
             self.unread.give_back_in(scope, is_failure=scope.has_failed)
+            if scope.has_failed:
+                self.unread.give_back_beside(scope)
             self._close_scope(scope)
             self.emit(entry, scope)
             self.expect_result(scope)

@@ -62,6 +62,13 @@ class UnreadResults:
             elif is_failure and _may_take_signal(request) and replay.is_added(request):
                 request.cancel_entry = replay.emit_cancel(request)
 
+    def give_back_beside(self, failed: Scope) -> None:
+        """A branch fails its race, and so the other branches."""
+        race = failed.parent
+        for key in race.open_steps if race and race.kind == "race" else ():
+            if (branch := self._replay.open[key].inner) and branch is not failed and not branch.is_closed:
+                self.give_back_in(branch, is_failure=True)
+
     def stop(self, block: Scope) -> None:
         """Precedes the entry that cancels the block."""
         self.give_back_in(block)
