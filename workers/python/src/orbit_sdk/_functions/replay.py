@@ -259,6 +259,8 @@ class Replay:
         if not scope.is_closed:
             scope.has_failed = entry.action == "fail"
             self.unread.give_back_in(scope, is_failure=scope.has_failed)
+            if scope.has_failed:
+                self.unread.give_back_beside(scope)
             self._close_scope(scope)
             self.emit(entry, scope)
             self.expect_result(scope)
@@ -418,7 +420,7 @@ class Replay:
         self.signals.note_stop(request)
         self.unread.discard(request)
         if request.inner:
-            self.unread.give_back_in(request.inner)
+            self.unread.stop(request.inner)
         self.forget(request)
         if self.is_added(request):
             self.gate.note_cancel(request)
