@@ -21,6 +21,12 @@ version: 1.0.0
 steps:
   - {id: wait, sleep: 10ms}
 ---
+name: declined
+version: 1.0.0
+expected_failures: [CARD_DECLINED]
+steps:
+  - {id: refuse, fail: {code: CARD_DECLINED, message: The card was declined}}
+---
 name: stuck
 version: 1.0.0
 tasks:

@@ -135,6 +135,7 @@ class Stack:
                     worker_pb2_grpc.WorkerServiceStub(channel).Unregister(request, timeout=5)
                 # Any request may fail during an election. The last one always does.
                 with suppress(AssertionError, requests.RequestException):
+                    self.start_execution("declined", f"declined-{number}", {})
                     self.start_execution("order", f"order-{number}", {"fail": number % 2 == 0})
                     http("GET", f"{self.api}/v1/executions/order-{number}/wait?timeout_ms=5000")
                     http("GET", f"{self.api}/v1/executions/missing")

@@ -77,14 +77,14 @@ def test_variables_have_values(stack, name):
 @pytest.mark.parametrize("name", ALERTS)
 def test_alert_uses_existing_metrics_and_labels(stack, name):
     expression = ALERTS[name]["expr"]
-    labels = set(re.findall(r'(\w+)[=!~]+"', expression))
-    labels.update(*(group.split(", ") for group in re.findall(r"\b(?:by|on) \((.*?)\)", expression)))
+    labels = {label for group in re.findall(r"\b(?:by|on) \((.*?)\)", expression) for label in group.split(", ")}
     # A metric after `and on (…)` only filters, so it needs only those labels.
     filters = {metric: set(on.split(", ")) for on, metric in re.findall(r"and on \((.*?)\) (orbit_\w+)", expression)}
 
     def check():
         for metric in set(re.findall(r"\borbit_\w+", expression)) - NOT_EXPORTED:
-            needed = filters.get(metric, labels)
+            matchers = "".join(re.findall(metric + r"\{(.*?)\}", expression))
+            needed = filters.get(metric, labels) | set(re.findall(r'(\w+)[=!~]+"', matchers))
             assert any(needed <= series["metric"].keys() for series in stack.query(metric)), f"{metric} with {needed}"
 
     eventually(check, stack.deadline)
