@@ -79,5 +79,5 @@ fn guide_cases_pass() {
 
 #[test]
 fn recipe_cases_pass() {
-    assert_eq!(run_all("recipes"), (78, 18), "cases and documents: none is lost");
+    assert_eq!(run_all("recipes"), (81, 19), "cases and documents: none is lost");
 }
