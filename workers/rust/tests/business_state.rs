@@ -22,12 +22,11 @@ async fn filters_select_executions() {
         client.start("ticket", json!({"team": team, "size": size})).id(format!("t{size}")).await.unwrap();
     }
     client.start("checkout", json!({})).id("c").await.unwrap();
+    client.execution("c").result::<()>().await.unwrap_err();
     let all = Filter::default;
-    while client.count(all().status("FAILED")).await.unwrap().count < 2 {
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
     let child = client.list(all().workflow("payment")).try_next().await.unwrap().unwrap();
-    let (later, child) = (child.created_at_ms + 3_600_000, child.id.as_str());
+    let later = child.created_at_ms + 3_600_000;
+    let child = child.id.as_str();
     for (filter, mut expected) in [
         (all().workflows(["payment", "checkout"]), vec!["c", child]),
         (all().attribute_in("team", ["a,b", "c\""]), vec!["t0", "t2"]),
