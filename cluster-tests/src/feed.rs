@@ -21,7 +21,8 @@ pub fn check<'a>(changes: &[Value], runs: impl IntoIterator<Item = &'a History>)
             faults.add("I60", format!("the feed repeats {change}"));
         }
         if change["status"].is_string() {
-            let (created_at_ms, run) = (number(change, "created_at_ms"), number(change, "run"));
+            let created_at_ms = number(change, "created_at_ms");
+            let run = number(change, "run");
             if newest_runs.insert((id, created_at_ms), run) > Some(run) {
                 faults.add("I60", format!("{change} follows a change of a later run"));
             }
