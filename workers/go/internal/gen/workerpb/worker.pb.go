@@ -1608,18 +1608,19 @@ func (x *DeferRequest) GetToken() string {
 }
 
 type UpdateFunctionRequest struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
-	RequestId     uint64                 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
-	Entries       []*FunctionEntry       `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
-	Cursor        uint64                 `protobuf:"varint,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
-	FreeSlots     uint32                 `protobuf:"varint,5,opt,name=free_slots,json=freeSlots,proto3" json:"free_slots,omitempty"`
-	Only          []string               `protobuf:"bytes,6,rep,name=only,proto3" json:"only,omitempty"`
-	WaitMs        uint64                 `protobuf:"varint,7,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
-	JournalAfter  *string                `protobuf:"bytes,8,opt,name=journal_after,json=journalAfter,proto3,oneof" json:"journal_after,omitempty"`
-	BuildId       string                 `protobuf:"bytes,9,opt,name=build_id,json=buildId,proto3" json:"build_id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Token          string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	RequestId      uint64                 `protobuf:"varint,2,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	Entries        []*FunctionEntry       `protobuf:"bytes,3,rep,name=entries,proto3" json:"entries,omitempty"`
+	Cursor         uint64                 `protobuf:"varint,4,opt,name=cursor,proto3" json:"cursor,omitempty"`
+	FreeSlots      uint32                 `protobuf:"varint,5,opt,name=free_slots,json=freeSlots,proto3" json:"free_slots,omitempty"`
+	Only           []string               `protobuf:"bytes,6,rep,name=only,proto3" json:"only,omitempty"`
+	WaitMs         uint64                 `protobuf:"varint,7,opt,name=wait_ms,json=waitMs,proto3" json:"wait_ms,omitempty"`
+	JournalAfter   *string                `protobuf:"bytes,8,opt,name=journal_after,json=journalAfter,proto3,oneof" json:"journal_after,omitempty"`
+	BuildId        string                 `protobuf:"bytes,9,opt,name=build_id,json=buildId,proto3" json:"build_id,omitempty"`
+	HasMoreEntries bool                   `protobuf:"varint,10,opt,name=has_more_entries,json=hasMoreEntries,proto3" json:"has_more_entries,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *UpdateFunctionRequest) Reset() {
@@ -1713,6 +1714,13 @@ func (x *UpdateFunctionRequest) GetBuildId() string {
 		return x.BuildId
 	}
 	return ""
+}
+
+func (x *UpdateFunctionRequest) GetHasMoreEntries() bool {
+	if x != nil {
+		return x.HasMoreEntries
+	}
+	return false
 }
 
 type FunctionEntry struct {
@@ -2224,7 +2232,7 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\x1dCreateCompletionTokenResponse\x12)\n" +
 	"\x10completion_token\x18\x01 \x01(\tR\x0fcompletionToken\"$\n" +
 	"\fDeferRequest\x12\x14\n" +
-	"\x05token\x18\x01 \x01(\tR\x05token\"\xc1\x02\n" +
+	"\x05token\x18\x01 \x01(\tR\x05token\"\xeb\x02\n" +
 	"\x15UpdateFunctionRequest\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1d\n" +
 	"\n" +
@@ -2236,7 +2244,9 @@ const file_orbit_worker_v1_worker_proto_rawDesc = "" +
 	"\x04only\x18\x06 \x03(\tR\x04only\x12\x17\n" +
 	"\await_ms\x18\a \x01(\x04R\x06waitMs\x12(\n" +
 	"\rjournal_after\x18\b \x01(\tH\x00R\fjournalAfter\x88\x01\x01\x12\x19\n" +
-	"\bbuild_id\x18\t \x01(\tR\abuildIdB\x10\n" +
+	"\bbuild_id\x18\t \x01(\tR\abuildId\x12(\n" +
+	"\x10has_more_entries\x18\n" +
+	" \x01(\bR\x0ehasMoreEntriesB\x10\n" +
 	"\x0e_journal_after\"\xbf\x02\n" +
 	"\rFunctionEntry\x12\x16\n" +
 	"\x06action\x18\x01 \x01(\tR\x06action\x12\x12\n" +

@@ -278,7 +278,7 @@ class DeferRequest(_message.Message):
     def __init__(self, token: _Optional[str] = ...) -> None: ...
 
 class UpdateFunctionRequest(_message.Message):
-    __slots__ = ("token", "request_id", "entries", "cursor", "free_slots", "only", "wait_ms", "journal_after", "build_id")
+    __slots__ = ("token", "request_id", "entries", "cursor", "free_slots", "only", "wait_ms", "journal_after", "build_id", "has_more_entries")
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
@@ -288,6 +288,7 @@ class UpdateFunctionRequest(_message.Message):
     WAIT_MS_FIELD_NUMBER: _ClassVar[int]
     JOURNAL_AFTER_FIELD_NUMBER: _ClassVar[int]
     BUILD_ID_FIELD_NUMBER: _ClassVar[int]
+    HAS_MORE_ENTRIES_FIELD_NUMBER: _ClassVar[int]
     token: str
     request_id: int
     entries: _containers.RepeatedCompositeFieldContainer[FunctionEntry]
@@ -297,7 +298,8 @@ class UpdateFunctionRequest(_message.Message):
     wait_ms: int
     journal_after: str
     build_id: str
-    def __init__(self, token: _Optional[str] = ..., request_id: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[FunctionEntry, _Mapping]]] = ..., cursor: _Optional[int] = ..., free_slots: _Optional[int] = ..., only: _Optional[_Iterable[str]] = ..., wait_ms: _Optional[int] = ..., journal_after: _Optional[str] = ..., build_id: _Optional[str] = ...) -> None: ...
+    has_more_entries: bool
+    def __init__(self, token: _Optional[str] = ..., request_id: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[FunctionEntry, _Mapping]]] = ..., cursor: _Optional[int] = ..., free_slots: _Optional[int] = ..., only: _Optional[_Iterable[str]] = ..., wait_ms: _Optional[int] = ..., journal_after: _Optional[str] = ..., build_id: _Optional[str] = ..., has_more_entries: bool = ...) -> None: ...
 
 class FunctionEntry(_message.Message):
     __slots__ = ("action", "step", "spec", "payload", "token", "error_code", "error_message", "cause", "seen", "label")
