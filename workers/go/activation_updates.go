@@ -152,6 +152,7 @@ func (a *activation) sendUpdate() {
 		return
 	}
 	request := &workerpb.UpdateFunctionRequest{Entries: a.firstEntries(), Only: only}
+	request.HasMoreEntries = len(request.Entries) < len(a.entries)
 	if a.isPaused {
 		request.WaitMs = pollMs
 	} else if count == 1 && !a.replay.HasTimedBodies() && a.host.mayPrefetch(a.function) {

@@ -226,7 +226,9 @@ export class Activation implements Runnable {
     const isPrefetch = count === 1 && !this.#isStalled && !replay.open.hasTimedBodies && this.host.mayPrefetch(this);
     const freeSlots = isPrefetch ? 1 : this.host.grantSlots(this, this.#isStalled ? 0 : count);
     if (entries.length === 0 && freeSlots === 0) return;
-    this.#update = this.#request({ entries, freeSlots, isPrefetch, only, waitMs: this.#isStalled ? POLL_MS : 0 });
+    const hasMoreEntries = entries.length < replay.entries.length;
+    const waitMs = this.#isStalled ? POLL_MS : 0;
+    this.#update = this.#request({ entries, hasMoreEntries, freeSlots, isPrefetch, only, waitMs });
   }
 
   #waitOrPark(replay: Replay): void {

@@ -25,6 +25,8 @@ export interface UpdateRequest {
   token: string;
   cursor: number;
   entries: Entry[];
+  /** Further entries follow without a new result. */
+  hasMoreEntries?: boolean;
   freeSlots: number;
   /** The worker has not reserved the slot. The node does not see this field. */
   isPrefetch?: boolean;

@@ -113,6 +113,7 @@ function encodeRequest(request: UpdateRequest): pb.UpdateFunctionRequest {
     token: request.token,
     requestId: BigInt(request.id),
     entries: request.entries.map(encodeEntry),
+    hasMoreEntries: request.hasMoreEntries ?? false,
     cursor: BigInt(request.cursor),
     freeSlots: request.freeSlots,
     only: request.only ?? [],

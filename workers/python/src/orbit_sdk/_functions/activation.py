@@ -273,7 +273,9 @@ class Activation:
         wanted = min(len(replay.dispatchable()), MAX_TASKS) if wants_tasks else 0
         slots = self._runner.slots.reserve(self, wanted) if wanted else 0
         if entries or slots:
-            self._update = self._send(entries=entries, free_slots=slots, wait_ms=WAIT_MS if self._is_stalled else 0)
+            has_more = len(entries) < len(replay.outbox) or replay.gate.has_next_wait
+            wait_ms = WAIT_MS if self._is_stalled else 0
+            self._update = self._send(entries=entries, has_more_entries=has_more, free_slots=slots, wait_ms=wait_ms)
 
     def _send(self, **fields: Any) -> pb.UpdateFunctionRequest:
         request = pb.UpdateFunctionRequest(token=self.job.task.token, cursor=self._cursor, **fields)

@@ -39,6 +39,8 @@ class Gate:
         self.just_cancelled: list[str] = []
         # True if a response follows each update, and so leads to another `send`.
         self.has_responses = False
+        # True if a competing wait follows the outbox without a new result.
+        self.has_next_wait = False
         self._queue: list[Pending] = []
 
     def note_cancel(self, request: Request) -> None:
@@ -54,7 +56,7 @@ class Gate:
         waits = [it.request for it in queue if it.request and it.request.kind == "await"]
         # They could only consume a signal that nobody reads.
         dropped = {wait.key for wait in waits if wait.is_forgotten or self._is_void(wait.scope)}
-        competing = {wait.key for wait in waits if wait.key not in dropped and is_competing(wait)}
+        competing = {_competitor(wait) for wait in waits if wait.key not in dropped and is_competing(wait)}
         if not self.has_responses or len(competing) > MAX_COMPETING_WAITS:
             competing.clear()
         # The result of a step in a closed block may never come.
@@ -63,11 +65,13 @@ class Gate:
         unsent = {it.entry.step for it in queue if it.request}
         obstacles = {trait for key, it in self.stopping.items() if key not in unsent for trait in (key, _call(it))}
         delayed: set[str] = set()
+        self.has_next_wait = False
         for pending in (it for it in queue if it.entry.step not in dropped):
             key, request = pending.entry.step, pending.request
             is_inside = bool(delayed) and not delayed.isdisjoint([key, *blocks_around(key)])
             is_early = request and not obstacles.isdisjoint([*pending.follows, _call(request)])
             if is_inside or is_early or (key in competing and is_busy):
+                self.has_next_wait |= not (is_inside or is_early)
                 delayed.add(key)
                 self._queue.append(pending)
             else:
@@ -77,6 +81,11 @@ class Gate:
                 obstacles.update((key, _call(request)))
         if entries and self._queue and not self._outbox:
             self.send([])  # No response would come.
+
+
+def _competitor(wait: Request) -> str:
+    """The direct steps of a race go together, so that the node can choose the one that was ready first."""
+    return wait.scope.key if wait.scope.kind == "race" else wait.key
 
 
 def _call(request: Request) -> str:
