@@ -175,9 +175,6 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     flags = {it.id for it in case.program.statements() if it.form in VARIABLES}
     received = {payload for _, payload in _received(expected, seen)}
     received |= {payload for id, payload in seen.consumed_signals if id in flags}
-    # The code gets an error in place of a malformed signal.
-    valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
-    malformed = len(seen.consumed_signals) - len(valid)
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
     # The same holds for one of several concurrent tasks or scopes.
     statements = list(case.program.statements())
