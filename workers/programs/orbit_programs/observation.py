@@ -133,7 +133,9 @@ def _is_stranded(wait: str, later: Sequence[str]) -> bool:
     scope, _, segment = wait.rpartition(".")
     report = "report" + re.sub(r"\D", "", segment.partition("@")[0])
     is_reported = any(it.rpartition(".")[2].startswith(f"{report}@") for it in later)
-    return not is_reported and any(not it.startswith(f"{scope}.") for it in later)
+    # A scope inside that of the wait is other code too, unless it has begun after the signal.
+    own = [it for it in later if it.rpartition(".")[0] == scope]
+    return not is_reported and any(not it.startswith(tuple(own)) for it in later)
 
 
 def read_history(events: Sequence[Event]) -> Observation:

@@ -33,5 +33,7 @@ def test_signal_is_stranded_only_if_another_scope_has_acted_and_its_own_has_not(
         return read("WorkflowCreated run=1", *lines, "StepCancelled main.block@1").stranded_signals
 
     assert stranded("one@1.right3@1", "two@1.step4@1") == [1000]
+    assert stranded("one@1.listener2@1.report_note2@1") == [1000]
     assert stranded("one@1.step5@1") == []
+    assert stranded("one@1.scope5@1", "one@1.scope5@1.step6@1") == []
     assert stranded("two@1.step4@1", "one@1.report3@1") == []
