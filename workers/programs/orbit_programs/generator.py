@@ -44,7 +44,7 @@ BLOCKS = {
 # `orbit test` runs no body, and does not look into finished blocks.
 NODE_FORMS = (Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.OUTER_FLAG, Form.OUTER_TOTAL)
 # These have fixed places in the function's own body.
-PLACED_FORMS = (Form.GATE, Form.COLLECT, Form.WATCH, *VARIABLES)
+PLACED_FORMS = (Form.GATE, Form.COLLECT, Form.COUNT, Form.DEADLINE, Form.WATCH, *VARIABLES)
 COMMON_FORMS = (Form.STEP, Form.STEP, Form.CALL, Form.SCOPE, Form.PUBLISH)
 
 
@@ -54,10 +54,10 @@ def generate(seed: int, host: Host) -> Case:
     body = generator.block(0, random.randint(2, 4))
     program = Program(body, runs=random.choice((1, 1, 1, 2)))
     if host is Host.SIMULATED:
-        return Case(seed, generator.with_flag(program))
+        return Case(seed, generator.with_counters(generator.with_flag(program)))
     # The two passes of `orbit test` would each generate an id, and so differ.
     program = generator.with_gate(replace(program, generates_id=random.random() < 0.15))
-    program = generator.with_flag(generator.with_collector(program))
+    program = generator.with_counters(generator.with_flag(generator.with_collector(program)))
     if random.random() < 0.08:
         return Case(seed, *generator.with_watch(program))
     return Case(seed, program, edits.choose(random, program) if random.random() < 0.6 else None)
@@ -91,6 +91,15 @@ class _Generator:
         if self._random.random() >= 0.1:
             return program
         return replace(program, body=self._insert(program.body, Statement(Form.COLLECT, next(self._ids))))
+
+    def with_counters(self, program: Program) -> Program:
+        """Adds statements that count signals. Each occurs at most once, so that no other wait takes its signals."""
+        for form in (Form.COUNT, Form.DEADLINE):
+            if self._random.random() < 0.2:
+                index = self._random.randrange(len(program.body))
+                body = (*program.body[:index], Statement(form, next(self._ids)), *program.body[index:])
+                program = replace(program, body=body)
+        return program
 
     def with_flag(self, program: Program) -> Program:
         """Ends the body with a listener that only sets a variable. The SDKs cannot judge one after outer writes."""

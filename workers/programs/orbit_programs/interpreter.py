@@ -13,7 +13,7 @@ from functools import partial
 from itertools import count
 from typing import assert_never
 
-from .program import DUE_DAY, ITEMS, Block, Form, Program, Statement, charge
+from .program import DUE_DAY, ITEMS, PROBES, Block, Form, Program, Statement, charge
 
 
 class Refund(Enum):
@@ -143,8 +143,10 @@ class _Interpreter:
                 return v + self._report(it, label)
             case Form.SELECT | Form.SELECT_SCOPES | Form.SELECT_NATIVE | Form.SELECT_NO_CANCEL | Form.SELECT_HELPERS:
                 return v + self._report(it, label)
-            case Form.COLLECT:
+            case Form.COLLECT | Form.DEADLINE:
                 return v + sum(self._report(it, f"{label}.{n}") for n in range(self._count(it, label)))
+            case Form.COUNT:
+                return self._count_votes(it, v, label)
             case Form.SCOPE | Form.RACE_TIMER:
                 return self.scope(it.blocks[0], v, at)
             case Form.TYPED_SCOPE:
@@ -196,6 +198,14 @@ class _Interpreter:
     def _count(self, it: Statement, label: str) -> int:
         """A report of the number of signals, negated so that it is no payload."""
         return -self._report(it, label)
+
+    def _count_votes(self, it: Statement, v: int, label: str) -> int:
+        _, votes = self._branch(lambda: sum(self._report(it, f"{label}.{n}") for n in count()))
+        _stop(votes[-1:], Refund.MAY)  # The report of a signal that has not arrived.
+        self._handled += votes
+        nap, work = PROBES
+        v += self._count(it, f"{label}.{nap}")
+        return self._effect(it, label, v) + self._count(it, f"{label}.{work}")
 
     def _branch(self, code: Callable[[], int]) -> tuple[Outcome, list[Action]]:
         start = len(self._actions)

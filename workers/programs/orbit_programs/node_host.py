@@ -2,6 +2,7 @@
 
     old build ─ kill ─ old build ─ all at their gates ─ kill ─ check ─ signals ─ new build ─ kill ─ both builds
 
+After each kill, signals arrive and timers fire while no worker runs, so the next worker finds its code behind.
 The bodies append their effects to a ledger file, so those are observed outside Orbit.
 """
 
@@ -21,12 +22,17 @@ from orbit_sdk.testing import DevNode
 
 from . import edits, signals
 from .generator import Case
+from .history import Event
 from .languages import Language
-from .observation import Effect, Event, Observation, has_stopped, read_history
+from .observation import Effect, Observation, has_stopped, read_history
 from .program import Program
 
 # After this time without any event, the remaining executions count as stuck.
 SILENCE_SECONDS = 60
+# Longer than the short timers of the programs.
+OUTAGE_SECONDS = 0.15
+# Each sleep brings a burst of counted signals, and each of those can bring a sleep.
+MAX_COUNTED = 12
 SLOTS = 32
 # An old worker suspends a run that no new one accepts within seconds, so beside it the new one must never be full.
 OVERLAP_SLOTS = 1000
@@ -52,6 +58,8 @@ class _Execution:
         self._random = Random(case.seed)
         self._waits: Counter[str] = Counter()
         self._sent: Counter[str] = Counter()
+        self._signals = [it for it in signals.most_waits(case.program) if it != "go"]
+        self._counted = [it for it in self._signals if it in signals.COUNTED]
         self._is_released = False
         self.events: list[Event] = []
         self.has_ended = False
@@ -64,7 +72,7 @@ class _Execution:
         await self._client.start(self.name, {"run": 0, "value": 1}, id=self.name)
 
     async def follow(self) -> None:
-        await self._send_burst()
+        await self.send_burst()
         # The burst may have let the first run continue as new already.
         async for update in self._client.execution(self.name).stream(run=1):
             if update.kind != "event":
@@ -74,21 +82,26 @@ class _Execution:
             if event["type"] == "StepAdded" and event["spec"]["kind"] == "await":
                 self._waits[event["spec"]["target"]] += 1
                 await self._feed()
+            if event["type"] == "StepAdded" and event["spec"]["kind"] in ("sleep", "sleep_until"):
+                await self.send_burst([it for it in self._counted if self._sent[it] < MAX_COUNTED])
             self._on_event()
 
     async def release(self) -> None:
         self._is_released = True
         await self._feed()
-        await self._send_burst()
+        await self.send_burst()
 
     async def _feed(self) -> None:
         for signal in signals.AWAITED:
             while self._sent[signal] < self._waits[signal] and (signal != "go" or self._is_released):
                 await self._send(signal)
 
-    async def _send_burst(self) -> None:
-        for signal in signals.most_waits(self.case.program):
-            for _ in range(0 if signal == "go" else self._random.randint(0, 2)):
+    async def send_burst(self, names: Sequence[str] | None = None) -> None:
+        """Sends up to two signals of each name, in any order. The default is all that the program waits for."""
+        burst = [it for it in (self._signals if names is None else names) for _ in range(self._random.randint(0, 2))]
+        self._random.shuffle(burst)
+        for signal in burst:
+            if not self.has_ended:
                 await self._send(signal)
 
     async def _send(self, signal: str) -> None:
@@ -134,18 +147,26 @@ class _Batch:
             await asyncio.gather(*(it.start() for it in executions))
             followers = [group.create_task(it.follow()) for it in executions]
             await self._wait_for_kill(lambda it: it.is_half_way)
+        await self._fall_behind()
         async with self._workers(old):
             await self._wait_until(lambda: all(it.is_half_way for it in executions))
         predicted = await self._check(new)
         await asyncio.gather(*(it.release() for it in executions if it not in overlapping))
         async with self._workers(new, deploys=True):
             await self._wait_for_kill(lambda it: it.has_ended or it in overlapping)
+        await self._fall_behind()
         async with self._workers(new, lagging, slots=OVERLAP_SLOTS):
             await asyncio.gather(*(it.release() for it in overlapping))
             await self._wait_until(lambda: all(it.has_ended for it in executions))
         for follower in followers:
             follower.cancel()
         return predicted
+
+    async def _fall_behind(self) -> None:
+        """Sends signals before and after the open timers fire. No worker may run."""
+        await asyncio.gather(*(it.send_burst() for it in self._executions))
+        await asyncio.sleep(OUTAGE_SECONDS)
+        await asyncio.gather(*(it.send_burst() for it in self._executions))
 
     def _build(self, name: str, programs: Mapping[str, Program]) -> Path:
         return self._language.write_build(self._folder / name, programs)

@@ -1,13 +1,12 @@
 """The behaviour of one execution, as both hosts report it."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum, auto
-from itertools import pairwise
 from typing import Any
 
-Event = Mapping[str, Any]
+from .history import Event, Run, in_code_order, name_of, read_runs
 
 REFUSED_CODE = "REFUSED"
 """The preludes replace a function that the SDK refuses to register with one that fails with this code."""
@@ -40,6 +39,8 @@ class Observation:
     message: str = ""
     effects: list[Effect] = field(default_factory=list)
     reports: list[tuple[str, int]] = field(default_factory=list)
+    """In the order in which the code got their results."""
+    runs: list[Run] = field(default_factory=list)
     accepted_signals: int = 0
     buffered_signals: int = 0
     consumed_signals: list[tuple[int, Any]] = field(default_factory=list)
@@ -68,14 +69,10 @@ def has_stopped(event: Event) -> bool:
     )
 
 
-def _name_of(event: Event) -> str:
-    return str(event.get("step", "")).rpartition(".")[2].partition("@")[0]
-
-
 def _forgotten_flags(events: Sequence[Event]) -> Iterator[int]:
     flags: dict[str, int] = {}
     for event in events:
-        name = _name_of(event)
+        name = name_of(event)
         is_flag = re.fullmatch(r"flag\d+", name)
         is_passive = not name or name.startswith(("flag", "continue_as_new")) or name == event["step"]
         if event["type"] == "WorkflowCreated":
@@ -91,31 +88,30 @@ def _forgotten_flags(events: Sequence[Event]) -> Iterator[int]:
             flags.clear()
 
 
-def _recounted_signals(events: Sequence[Event]) -> Iterator[int]:
-    received: dict[str, int] = {}
-    counted: dict[str, int] = {}
-    for event in events:
-        name = _name_of(event)
-        if event["type"] == "WorkflowCreated":
-            received.clear()
-            counted.clear()
-        elif event["type"] == "StepSucceeded" and re.fullmatch(r"tally\d+", name):
-            received[event["step"]] = event["output"]
-        elif event["type"] == "StepSucceeded" and name.startswith("tally_period"):
-            counted.update(received)
-        elif event["type"] == "SignalReturned" and event["step"] in counted:
-            yield counted[event["step"]]
+def _recounted_signals(runs: Sequence[Run]) -> Iterator[int]:
+    """The code has counted the signals that arrived before the end of its period."""
+    for run in runs:
+        for name, period in run.results.items():
+            if match := re.fullmatch(r"tally_period(\d+)", name):
+                for signal in run.signals.values():
+                    is_returned = any(it.statement == int(match[1]) and it.is_returned for it in signal.takes)
+                    if signal.seq < period["seq"] and is_returned:
+                        yield signal.payload
 
 
 def _open_items(events: Sequence[Event]) -> Iterator[tuple[int, bool]]:
     """Each payload, and whether it is stranded."""
     # For each wait, its payload and the steps that were added after it.
     taken: dict[str, tuple[Any, list[str]]] = {}
-    for previous, event in pairwise(events):
+    waits: set[str] = set()
+    for event in events:
         step = event.get("step", "")
         if event["type"] == "WorkflowCreated":
             taken.clear()
-        elif event["type"] == "StepSucceeded" and previous["type"] == "SignalConsumed":
+            waits.clear()
+        elif event["type"] == "SignalConsumed":
+            waits.add(step)
+        elif event["type"] == "StepSucceeded" and step in waits:
             taken[step] = event["output"], []
         elif event["type"] == "SignalReturned":
             taken.pop(step, None)
@@ -140,35 +136,27 @@ def _is_stranded(wait: str, later: Sequence[str]) -> bool:
 
 def read_history(events: Sequence[Event]) -> Observation:
     """Reads the events of all runs. The host adds the effects, which a history does not prove."""
+    runs = read_runs(events)
+    consumed = [signal for run in runs for signal in run.signals.values() if signal.is_consumed]
+    events = in_code_order(events)
     open_items = list(_open_items(events))
     seen = Observation(
+        runs=runs,
+        consumed_signals=[(signal.takes[-1].statement, signal.payload) for signal in consumed],
         forgotten_flags=list(_forgotten_flags(events)),
-        recounted_signals=list(_recounted_signals(events)),
+        recounted_signals=list(_recounted_signals(runs)),
         open_items=[payload for payload, _ in open_items],
         stranded_signals=[payload for payload, is_stranded in open_items if is_stranded],
     )
-    run = 0
-    consumer = None
-    consumed: dict[tuple[int, str], tuple[int, Any]] = {}
     # A new run begins by receiving the buffered signals of the last one again.
     is_carried = False
     for event in events:
-        step = event.get("step", "")
-        name = _name_of(event)
         match event["type"]:
             case "WorkflowCreated" | "WorkflowStarted":
                 is_carried = event["type"] == "WorkflowCreated" and event["run"] > 1
-                run += event["type"] == "WorkflowCreated"
             case "SignalReceived":
                 seen.accepted_signals += not is_carried
-            case "SignalConsumed":
-                consumer = step
-            case "StepSucceeded" if step == consumer:
-                consumed[run, step] = int(re.sub(r"\D", "", name)), event["output"]
-                consumer = None
-            case "SignalReturned":
-                consumed.pop((run, step), None)
-            case "StepSucceeded" if name.startswith("report"):
+            case "StepSucceeded" if name_of(event).startswith("report"):
                 seen.reports.append((event["output"]["label"], event["output"]["seen"]))
             case "StepSuspended" if not has_stopped(event):
                 seen.was_listed = True
@@ -181,5 +169,4 @@ def read_history(events: Sequence[Event]) -> Observation:
                 seen.ending, seen.message = event["error"]["code"], event["error"]["message"]
                 seen.status = Status.REFUSED if seen.ending == REFUSED_CODE else Status.FAILED
         seen.buffered_signals = event.get("unconsumed_signals", seen.buffered_signals)
-    seen.consumed_signals = list(consumed.values())
     return seen

@@ -13,6 +13,10 @@ ITEMS = 3
 """The iterations of a loop, and the items of a fan-out."""
 DUE_DAY = 2
 """The day of the date in a typed result."""
+WINDOW_MS = 40
+"""The time from a clock reading to the deadline that the code derives from it."""
+PROBES = ("nap", "work")
+"""The names of the sleep and the step after which the code reports a count of signals."""
 
 
 class Form(StrEnum):
@@ -42,6 +46,8 @@ class Form(StrEnum):
     SELECT_HELPERS = auto()
     SELECT_GROUP = auto()
     COLLECT = auto()
+    COUNT = auto()
+    DEADLINE = auto()
     WATCH = auto()
     SCOPE = auto()
     TYPED_SCOPE = auto()
@@ -77,7 +83,15 @@ SELECTS = tuple(form for form in Form if form.startswith("select"))
 VARIABLES = (Form.FLAG, Form.TALLY)
 """Listeners that only set a variable. The code reads a flag before its last sleep, and a tally after it."""
 LISTENERS = (Form.LISTEN, Form.LISTEN_LOCK, Form.LISTEN_CANCEL, Form.LISTEN_FAILURE, Form.LISTEN_BUG)
+CONCURRENT_FORMS = (Form.FAN_OUT, Form.AS_COMPLETED, Form.GATHER, Form.TASK_GROUP)
 REPEATED = (Form.LOOP, Form.REPEAT, Form.FAN_OUT, Form.AS_COMPLETED)
+OWN_SIGNALS = {
+    Form.GATE: "go",
+    Form.MALFORMED_WAIT: "dated",
+    Form.COLLECT: "item",
+    Form.COUNT: "vote",
+    Form.DEADLINE: "bid",
+}
 
 Block = tuple["Statement", ...]
 
@@ -116,8 +130,7 @@ class Statement:
             return ("left" if self.id % 2 else "right",)
         if self.form in VARIABLES:
             return ("stop",)
-        others = {Form.GATE: "go", Form.MALFORMED_WAIT: "dated", Form.COLLECT: "item"}
-        return (others[self.form],) if self.form in others else ()
+        return (OWN_SIGNALS[self.form],) if self.form in OWN_SIGNALS else ()
 
 
 @dataclass(frozen=True)

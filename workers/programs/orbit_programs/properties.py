@@ -1,4 +1,4 @@
-"""The three properties: a run has the interpreter's effects and values, loses no signal, and survives an edit."""
+"""The properties: a run has the interpreter's effects and values, loses and reorders no signal, and survives edits."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterator
@@ -10,11 +10,11 @@ from . import edits
 from .generator import Case
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
-from .program import LISTENERS, VARIABLES, Form, walk
+from .order import misordered
+from .program import CONCURRENT_FORMS, LISTENERS, VARIABLES, Form, walk
 
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
-CONCURRENT_FORMS = (Form.FAN_OUT, Form.AS_COMPLETED, Form.GATHER, Form.TASK_GROUP)
 
 # The SDKs refuse to retire a step that a signal has overlapped. An old worker can record that after the check.
 RETIRED_OVERLAP = "has received a signal during the retired step"
@@ -34,6 +34,7 @@ class Kind(StrEnum):
     UNPREDICTED = "unpredicted suspension"
     LOST_SIGNAL = "lost signal"
     WRONG_SIGNAL = "wrong signal"
+    SIGNAL_ORDER = "signal out of order"
     REPLAY = "replay differs"
     DEPLOY = "deploy refused"
 
@@ -50,6 +51,7 @@ def violations(case: Case, seen: Observation) -> list[Violation]:
     if case.edit:
         expected = _either(expected, interpret(case.edited, reports), case.edit.subject)
     found = [*_safety(expected, seen), *_order_ids(case, seen), *_signals_received(expected, seen)]
+    found += [_about(it, Kind.SIGNAL_ORDER, detail) for it, detail in misordered(case.program, expected, seen)]
     if seen.deploy_error:
         found.append(Violation(Kind.DEPLOY, seen.deploy_error))
     if seen.status is Status.COMPLETED or (seen.status is Status.FAILED and not expected.may_fail):

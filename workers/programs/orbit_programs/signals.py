@@ -5,7 +5,10 @@ from typing import Any
 
 from .program import ITEMS, REPEATED, Block, Program
 
-FIRST_PAYLOADS = {"left": 1000, "right": 2000, "note": 3000, "go": 4000, "stop": 5000, "item": 6000}
+NUMBERED = ("left", "right", "note", "go", "stop", "item", "vote", "bid")
+FIRST_PAYLOADS = {signal: 1000 * number for number, signal in enumerate(NUMBERED, 1)}
+COUNTED = ("vote", "bid")
+"""The code counts these, so the hosts send more of them."""
 AWAITED = ("left", "right", "go")
 """A program ends only if each wait for one of these gets a signal."""
 

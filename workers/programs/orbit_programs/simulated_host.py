@@ -12,14 +12,16 @@ from typing import Any
 
 from . import signals
 from .generator import Case
+from .history import Event
 from .interpreter import FAILURE_CODE
 from .languages import Language
-from .observation import Effect, Event, Observation, read_history
+from .observation import Effect, Observation, read_history
 from .program import CHARGES, QUOTES, Form, Statement
 
 RELAY = Path(__file__).with_name("relay.py")
 # On a busy machine, the workers may not load in time. No case has run then.
 STARTS = 10
+TAKES = ("SignalConsumed", "SignalReturned")
 COMPENSATE = "compensate:"
 CHARGE = "${(input.value * 31 + 7) % 9973}"
 QUOTE = {"value": CHARGE, "due": "2030-01-02T00:00:00Z"}
@@ -27,7 +29,7 @@ QUOTE = {"value": CHARGE, "due": "2030-01-02T00:00:00Z"}
 TIMES_MS = (0, 0, 5, 10, 10, 20, 40, 100, 300)
 
 CASE_LINE = re.compile(r"^(?:ok  |FAIL) .*: p\d+ \(.*\n", re.MULTILINE)
-EVENT_LINE = re.compile(r" *\d+\.\d{3}s x (?P<line>.*?)(?:  (?P<field>input|output|message)=(?P<value>.*))?")
+EVENT_LINE = re.compile(r" *(?P<time>\d+\.\d{3})s x (?P<line>.*?)(?:  (?P<field>input|output|message)=(?P<value>.*))?")
 
 
 def run(binary: str, language: Language, cases: Sequence[Case], folder: Path) -> list[Observation]:
@@ -60,7 +62,7 @@ def _test_case(name: str, case: Case) -> dict[str, Any]:
     for signal, waits in signals.most_waits(case.program).items():
         random = Random(f"{case.seed} {signal}")
         at_ms = 0
-        for number in range(waits + random.randint(0, 2)):
+        for number in range(waits + random.randint(0, 8 if signal in signals.COUNTED else 2)):
             at_ms += random.choice(TIMES_MS)
             sent.append({"at": f"{at_ms}ms", "name": signal, "payload": signals.payload(signal, number)})
     return {
@@ -83,17 +85,19 @@ def _inline_mocks(it: Statement) -> Iterator[tuple[str, dict[str, Any]]]:
         yield it.name, {"output": QUOTE}
     if it.form is Form.CANCEL_STEP:
         yield f"hold{it.id}", {"output": CHARGE}
+    if it.form is Form.COUNT:
+        yield f"work{it.id}", {"output": CHARGE}
     if it.form is Form.DECLINE:
         yield it.name, {"error": {"code": FAILURE_CODE, "retryable": False}}
 
 
 def read_report(report: str, inputs: Mapping[str, Any]) -> Observation:
     """Reads the lines that `orbit test --verbose` prints below the name of a case."""
-    events = []
+    events: list[Event] = []
     for line in report.splitlines():
         if not (match := EVENT_LINE.fullmatch(line)):
             break
-        events.append(_event(match))
+        events.append(_event(match, events[-1]["seq"] + 1 if events else 1))
     seen = read_history(events)
     seen.effects = list(_effects(events, inputs))
     # The lines omit the count of the last event, so it is derived from the events that change the buffer.
@@ -103,15 +107,21 @@ def read_report(report: str, inputs: Mapping[str, Any]) -> Observation:
     return seen
 
 
-def _event(match: re.Match[str]) -> Event:
+def _event(match: re.Match[str], seq: int) -> Event:
     """Gives a line the fields of a history's event. A value that is cut short stays a text."""
     type, *words = match["line"].split()
-    step = words.pop(0) if type.startswith("Step") or type in ("SignalConsumed", "SignalReturned") else ""
-    event: dict[str, Any] = {"type": type, "step": step}
+    step = words.pop(0) if type.startswith("Step") or type in (*TAKES, "ResultReleased") else ""
+    event: dict[str, Any] = {"type": type, "step": step, "seq": seq}
+    event["timestamp_ms"] = int(match["time"].replace(".", ""))
+    if type == "SignalReceived":
+        event["signal"] = words[0]
+    if type in TAKES:
+        event["signal_seq"] = int(words[0].removeprefix("signal_seq="))
     if match["field"] == "output":
         event["output"] = match["value"] if match["value"].endswith("…") else json.loads(match["value"])
     if type == "WorkflowCreated":
         event["run"] = int(words[0].removeprefix("run="))
+        event["seq"] = 1
     if type in ("StepSuspended", "WorkflowFailed"):
         event["error"] = {"code": words[0], "message": match["value"] or ""}
     return event

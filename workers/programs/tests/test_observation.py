@@ -2,20 +2,20 @@
 
 from orbit_programs.simulated_host import read_report
 
+START = ("WorkflowCreated run=1", "WorkflowStarted", "SignalReceived left")
+
 
 def read(*lines):
     return read_report("".join(f"   0.000s x {line}\n" for line in lines), {})
 
 
 def taken(step):
-    return f"SignalConsumed {step} signal_seq=3", f"StepSucceeded {step}  output=1000"
+    return f"StepAdded {step}", f"SignalConsumed {step} signal_seq=3", f"StepSucceeded {step}  output=1000"
 
 
 def test_returned_signal_is_buffered_until_another_wait_takes_it():
     returned = (
-        "WorkflowCreated run=1",
-        "WorkflowStarted",
-        "SignalReceived left",
+        *START,
         *taken("main.wait1@1"),
         "SignalReturned main.wait1@1 signal_seq=3",
         "StepFailed main.wait1@1 STEP_CANCELLED handled=true",
@@ -30,10 +30,34 @@ def test_returned_signal_is_buffered_until_another_wait_takes_it():
 def test_signal_is_stranded_only_if_another_scope_has_acted_and_its_own_has_not():
     def stranded(*added):
         lines = (*taken("main.block@1.one@1.left3@1"), *(f"StepAdded main.block@1.{it}" for it in added))
-        return read("WorkflowCreated run=1", *lines, "StepCancelled main.block@1").stranded_signals
+        return read(*START, *lines, "StepCancelled main.block@1").stranded_signals
 
     assert stranded("one@1.right3@1", "two@1.step4@1") == [1000]
     assert stranded("one@1.listener2@1.report_note2@1") == [1000]
     assert stranded("one@1.step5@1") == []
     assert stranded("one@1.scope5@1", "one@1.scope5@1.step6@1") == []
     assert stranded("two@1.step4@1", "one@1.report3@1") == []
+
+
+def test_step_follows_a_held_signal_only_after_its_release():
+    wait = "main.block@1.wait1@1"
+    events = [f"ResultReleased {wait}", "StepAdded main.block@1.step2@1"]
+    assert read(*START, *taken(wait), *events, "StepCancelled main.block@1").open_items == [1000]
+    assert read(*START, *taken(wait), *reversed(events), "StepCancelled main.block@1").open_items == []
+
+
+def test_flag_that_is_released_after_its_read_must_reach_the_next_run():
+    held = (*START, *taken("main.flag1@1"), "StepAdded main.flag_period1@1")
+    assert read(*held, "WorkflowCreated run=2").forgotten_flags == []
+    assert read(*held, "ResultReleased main.flag1@1", "WorkflowCreated run=2").forgotten_flags == [1000]
+
+
+def test_tally_has_counted_only_the_signals_that_arrived_in_its_period():
+    end = "StepSucceeded main.tally_period1@1"
+    returned = (
+        *taken("main.tally1@1"),
+        "ResultReleased main.tally_period1@1",
+        "SignalReturned main.tally1@1 signal_seq=3",
+    )
+    assert read(*START, end, *returned).recounted_signals == [1000]
+    assert read(START[0], end, START[2], *returned).recounted_signals == []

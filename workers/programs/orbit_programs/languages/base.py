@@ -1,8 +1,8 @@
 """Fills a language's templates.
 
-`NAME.txt` has a section for each form, and for `module`, `function`, `block`, `continue` and `report`. A section begins
-with `== FORM…`. Each block of a statement becomes a local function of `(v, at)`, where `at` is the prefix of its
-labels. A template calls those as `$first` and `$last`.
+`NAME.txt` has a section for each form, and for `module`, `function`, `block`, `continue`, `continue_lazily` and
+`report`. A section begins with `== FORM…`. Each block of a statement becomes a local function of `(v, at)`, where `at`
+is the prefix of its labels. A template calls those as `$first` and `$last`.
 """
 
 import os
@@ -15,7 +15,7 @@ from pathlib import Path
 from string import Template
 from typing import ClassVar
 
-from ..program import ITEMS, Block, Program, Statement
+from ..program import ITEMS, WINDOW_MS, Block, Form, Program, Statement
 
 FOLDER = Path(__file__).parent
 
@@ -59,7 +59,9 @@ class Language(ABC):
     def source(self, name: str, program: Program) -> str:
         lines = self._statements(program.body)
         if program.runs > 1:
-            lines.append(self._fill("continue", last_run=program.runs - 1))
+            # The SDKs refuse a plain input while a listener that changes a variable is busy.
+            has_counter = any(it.form is Form.COUNT for it in program.statements())
+            lines.append(self._fill("continue_lazily" if has_counter else "continue", last_run=program.runs - 1))
         input = f"{'Described' * program.is_described}{'Numbered' * program.generates_id}Order"
         retired = ", ".join(f'"{it}"' for it in program.retired)
         return self._fill("function", name=name, input=input, retired=retired, body=self._indented(lines))
@@ -88,6 +90,7 @@ class Language(ABC):
             "first": f"block{it.id}_0",
             "last": f"block{it.id}_{len(it.blocks) - 1}",
             "items": ITEMS,
+            "window": WINDOW_MS,
             "signal": "".join(it.signals[:1]),
             "result": "_" if it.ignores_result else "v",
             "revision": "2" * it.is_revised,
