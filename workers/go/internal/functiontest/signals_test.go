@@ -41,6 +41,18 @@ func TestALoopOverTwoSignalsGetsEachOnce(t *testing.T) {
 	}
 }
 
+// launchAfterSignals is like launch, but the code first runs when the buffer has a note of 1 and a proceed of 2.
+func (x *fixture) launchAfterSignals(code code) run {
+	x.Helper()
+	x.release(code)
+	x.stop()
+	r := x.start(1)
+	r.send("note", 1)
+	r.send("proceed", 2)
+	x.release(code)
+	return r
+}
+
 func TestTheLoserOfASelectLeavesNoSignalInARace(t *testing.T) {
 	waits := map[string]func(f *flow) *orbit.Future[int]{
 		"Wait": func(f *flow) *orbit.Future[int] { return orbit.Wait(f, "second", proceed) },
@@ -86,13 +98,7 @@ func TestTheLoserOfASelectLeavesNoSignalInARace(t *testing.T) {
 						}
 						return next(f)
 					}
-					x.release(code)
-					x.stop()
-					r := x.start(1)
-					r.send("note", 1)
-					r.send("proceed", 2)
-					x.release(code)
-					r.wantResult(2)
+					x.launchAfterSignals(code).wantResult(2)
 				})
 			}
 		}
@@ -159,13 +165,7 @@ func TestTheReturnOfABranchWaitsForAListenerThatSleepsFirst(t *testing.T) {
 		orbit.Race(f, "first", branch, f.Sleep("hour", time.Hour)).Get()
 		return branch.Get()
 	}
-	x.release(code)
-	x.stop()
-	r := x.start(1)
-	r.send("note", 1)
-	r.send("proceed", 2)
-	x.release(code)
-	r.wantResult(2)
+	x.launchAfterSignals(code).wantResult(2)
 	x.wantEffects("pay")
 }
 
