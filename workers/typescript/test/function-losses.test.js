@@ -3,18 +3,53 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { z } from "zod";
-import { Failure, signalRef, StepFailed } from "../dist/src/index.js";
+import { Failure, signalRef, StepFailed, taskRef } from "../dist/src/index.js";
 import { eventOf, eventsOf, sharedNode, sharedWorker } from "./function-support.js";
-import { serve, version } from "./support.js";
+import { deferred, serve, version } from "./support.js";
 
 const node = sharedNode();
 const [go, add] = [signalRef("go"), signalRef("add")];
 const due = signalRef("due", { payload: z.object({ on: z.coerce.date(), days: z.int().default(3) }) });
 const refuse = () => Promise.reject(new Failure("REFUSED", { retryable: false }));
 const hang = (_, { signal }) => once(signal, "abort");
+const absent = taskRef("absent", { version });
 let isFixed = false;
 
+/** Each gets a step that never ends, and returns the loser of a race. */
+const LOSERS = {
+  helper: async (work) => await work(),
+  nested: async (work) => await LOSERS.helper(work),
+  callback: (work, ctx) => ctx.now().then(work),
+  executor: (work) => new Promise((resolve) => void LOSERS.helper(work).then(resolve)),
+  group: async (work) => await Promise.all([work(), ...[1, 2].map(() => LOSERS.nested(work).catch(() => {}))]),
+  async parallel(work) {
+    for (const promise of [1, 2, 3].map(() => LOSERS.nested(work).finally(() => {}))) await promise;
+  },
+  borrower: (work) => (async (promise) => await promise)(LOSERS.helper(work)),
+  condition: () => deferred().promise,
+};
+/** Each begins work that nothing awaits. */
+const FLOATERS = {
+  forEach: (work) => [1].forEach(async () => await work()),
+  caught: (work) => void LOSERS.nested(work).catch(() => {}),
+  callback: (work) => void work().then(() => {}),
+  shared: (work) => [work()].forEach((step) => [1, 2].forEach(async () => await step)),
+  // Its step begins just after the return.
+  woken: (work, winner) => void winner.then(async () => (await null, await null, await null, await null, work())),
+};
+
+async function floats({ ctx, input: { loser, floater, place } }) {
+  const winner = ctx.step("fast", () => {});
+  const float = (at) => at === place && FLOATERS[floater](() => ctx.call("mail", absent, null), winner);
+  float("before");
+  const losing = LOSERS[loser](() => ctx.call("slow", absent, null), ctx);
+  float("between");
+  await Promise.race([losing, winner]);
+}
+
 const { start } = sharedWorker(node, [go, add, due], {
+  floats: { code: floats, uses: [absent] },
+  floats_with_signals: { code: floats, uses: [absent, go] },
   async alternate({ ctx }) {
     await ctx.waitForSignal("ready", go);
     const seen = [];
@@ -193,6 +228,22 @@ for (const input of ["now", "running"]) {
     const execution = await start("hides", input);
     assert.match((await eventOf(execution, "StepSuspended")).error.message, /mail.* is not awaited/);
     await execution.cancel();
+  });
+}
+
+for (const loser of Object.keys(LOSERS)) {
+  test(`only the steps of a pending loser may be open at a return: ${loser}`, async () => {
+    for (const name of ["floats", "floats_with_signals"]) {
+      await eventOf(await start(name, { loser }), "WorkflowCompleted");
+      for (const floater of Object.keys(FLOATERS)) {
+        for (const place of ["before", "between"]) {
+          const execution = await start(name, { loser, floater, place });
+          const { error } = await eventOf(execution, "StepSuspended").catch(() => assert.fail(`${floater} ${place}`));
+          assert.match(error.message, /mail.* is not awaited/);
+          await execution.cancel();
+        }
+      }
+    }
   });
 }
 

@@ -267,8 +267,11 @@ test("a helper that has given its signal back in a race still counts as a loser,
   const definition = worker.function("returned", { version, uses }, async (_, ctx) => {
     const take = async (signal) => await ctx.waitForSignal(signal.name, signal);
     async function branch() {
-      void (async () => await ctx.step("hold", (_, { signal }) => once(signal, "abort")))();
-      await Promise.race([take(left), take(right)]);
+      async function loser() {
+        void (async () => await ctx.step("hold", (_, { signal }) => once(signal, "abort")))();
+        return await ctx.waitForSignal("right", right);
+      }
+      await Promise.race([take(left), loser()]);
       await ctx.publish("status", "decided");
     }
     await ctx.waitForSignal("ready", go);

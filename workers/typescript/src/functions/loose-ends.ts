@@ -2,10 +2,10 @@
 import { Failure } from "../errors.js";
 import { scope } from "../scope.js";
 import { declaredFailure } from "../thrown.js";
+import { runningWork } from "./beneficiaries.js";
 import { StepFailed } from "./context.js";
 import { EFFECTS } from "./finished-blocks.js";
 import { BLOCKS, nameOf } from "./journal.js";
-import { mayReachLoser } from "./losers.js";
 import { areLosersKnown } from "./native-races.js";
 import type { StepRecord } from "./protocol.js";
 import { whenHandled } from "./rejections.js";
@@ -36,8 +36,6 @@ export class LooseEnds {
   readonly #rejections = new WeakMap<object, number>();
   /** The open markers, by key. */
   readonly #markers = new Map<string, Step>();
-  /** The step whose result has begun the current turn. */
-  #delivered?: Step;
   /** The waits whose results have led to the current turn. */
   #waits?: WaitChain;
 
@@ -54,8 +52,8 @@ export class LooseEnds {
       if (!step.isAwaited && step.turn === replay.turn && [...EFFECTS, "reply"].includes(step.spec.kind)) {
         return replay.invalid(`${step.toString()} was never awaited, so it would not run; await or cancel it`);
       }
-      const lost = step.isAwaited && this.#mayBeLoser(step) ? undefined : this.#unfinished(step, step);
-      if (!lost) continue;
+      const lost = this.#unfinished(step, step);
+      if (!lost || (step.isAwaited && step.work?.servesLoser)) continue;
       if (step.turn === replay.turn || !this.#isOfListener(step)) return replay.invalid(notAwaited(lost.toString()));
       replay.warn(`${lost.toString()} is still open when ${block.key} ends, so it is stopped`);
     }
@@ -66,20 +64,18 @@ export class LooseEnds {
     const { replay } = this;
     const block = scope.getStore()?.code?.step;
     if (replay.failure || !replay.isInTurn || block?.returnTurn !== replay.turn) return;
-    if (block.losingPromises > 0 && this.#delivered?.openAtLoss) return;
+    if (runningWork()?.servesLoser) return;
     if (![...EFFECTS, "scope"].includes(kindIn(block) ?? "")) return;
     replay.invalid(notAwaited(`${block.key}.${name} at ${sourceLine()}`));
   }
 
   onRequest(step: Step): void {
-    if (this.#delivered?.parent === step.parent) step.openAtLoss = this.#delivered?.openAtLoss;
     step.earlierWaits = this.#waits;
     if (!WAITS.includes(step.spec.kind)) return;
     for (let it: Step | undefined = step; it && !it.hasWaited; it = it.parent) it.hasWaited = true;
   }
 
   onDelivery(step: Step, { error }: StepRecord): void {
-    this.#delivered = step;
     this.#waits = step.hasWaited ? { previous: step.earlierWaits } : step.earlierWaits;
     if (!error || step.isAwaited || ![...EFFECTS, ...BLOCKS].includes(step.spec.kind)) return;
     this.#failures.add({ ...error, block: step.parent!, origin: step.key, isHandled: () => step.isAwaited });
@@ -109,17 +105,6 @@ export class LooseEnds {
     }
     // A test runs no bodies, and lists no problems.
     if (!replay.hasEnded && !replay.options.sendsInlineInputs) this.#updateMarkers();
-  }
-
-  /**
-   * True if the step may belong to a pending loser of the returning block. The step `openAtLoss` is no evidence if it
-   * has led to the return too. The promises then decide, but they are followed only in a function with signals.
-   */
-  #mayBeLoser(step: Step): boolean {
-    const { parent, openAtLoss } = step;
-    if (parent!.losingPromises === 0 || !openAtLoss) return false;
-    if (openAtLoss !== this.#delivered?.openAtLoss || !this.replay.hasSignals) return true;
-    return mayReachLoser(openAtLoss) || mayReachLoser(step);
   }
 
   /**

@@ -31,12 +31,6 @@ export function isAbandoned(step: Step): boolean {
   return (step.isLoser && step.listeners === 0) || !!helperOf(step)?.isAbandoned;
 }
 
-/** True if a loser waits for the step, or if several promises do. */
-export function mayReachLoser(step: Step): boolean {
-  const isShared = ({ group, uses }: Strand): boolean => (group ? !group.isOnlyUse() : uses > 1);
-  return step.listeners > 1 || dependentsOf(step).some((it) => it.loss ?? isShared(it));
-}
-
 const isInLoser = (step: Step): boolean => step.chain().some(isAbandoned);
 
 /** The node can stop the branch of a race at any moment, and would then leave an unused signal in it. */
@@ -106,7 +100,7 @@ export class Losers {
       if (isGathered(wait)) this.#stall(wait);
       this.#finished.push(wait);
       // In a replay, the helper is still pending.
-      wait.parent!.losingPromises++;
+      helperOf(wait)!.loss!.work.isLosing = true;
       open.add(wait);
       signals.takeBack(wait, outbox.first);
     }

@@ -1,12 +1,12 @@
 // Finds the losers of `Promise.race` and `Promise.any`, and the promises that a rejected `Promise.all` leaves behind.
 import { scope } from "../scope.js";
+import { workOf } from "./beneficiaries.js";
 import { BLOCKS } from "./journal.js";
-import { calledBy, runningStrand, type Strand, strandOf } from "./promise-graph.js";
+import { calledBy, runningStrand, strandOf } from "./promise-graph.js";
 import type { Replay } from "./replay.js";
-import { type Step, StepHandle } from "./step.js";
+import { StepHandle } from "./step.js";
 
 type Outcome = "fulfilled" | "rejected";
-type Code = { replay: Replay; step: Step };
 type Combinator = (members: unknown) => unknown;
 
 /** The outcomes of a member that decide the result. */
@@ -27,15 +27,15 @@ export function trackNativeRaces(): void {
   isInstalled = true;
   for (const [name, decisive] of Object.entries(DECISIVE)) {
     const apply = (target: Combinator, self: unknown, args: unknown[]): unknown => {
-      const code = scope.getStore()?.code as Code | undefined;
+      const code = scope.getStore()?.code as { replay: Replay } | undefined;
       const iterable = args[0] as Iterable<unknown> | undefined;
       if (!code || !iterable?.[Symbol.iterator]) return Reflect.apply(target, self, args);
       const members = [...iterable];
       const promises = members.filter((member) => member instanceof Promise);
       const uses = new Map(promises.map((promise) => [promise, strandOf(promise).uses]));
       const result: unknown = calledBy(runningStrand(), () => Reflect.apply(target, self, [members]));
-      calledBy(undefined, () => track(code, members, decisive, uses));
-      if (result instanceof Promise) group(strandOf(result), members, uses);
+      calledBy(undefined, () => track(code.replay, members, decisive, uses));
+      if (result instanceof Promise) group(result, members, uses);
       return result;
     };
     Reflect.set(Promise, name, new Proxy(Reflect.get(Promise, name) as Combinator, { apply }));
@@ -43,10 +43,12 @@ export function trackNativeRaces(): void {
 }
 
 /** The members lose with the result. `uses` has those that the combinator has added to each promise. */
-function group(result: Strand, members: unknown[], uses: Map<object, number>): void {
+function group(promise: object, members: unknown[], uses: Map<object, number>): void {
+  const result = strandOf(promise);
   for (const member of members) {
     const step = StepHandle.stepOf(member);
     if (step) step.group = result;
+    (member instanceof Promise ? workOf(member) : step?.work)?.users.push(workOf(promise));
     if (!(member instanceof Promise)) continue;
     const strand = strandOf(member);
     strand.root.group = { result, isOnlyUse: () => strand.uses <= uses.get(member)! };
@@ -61,12 +63,7 @@ function isOtherThenable(member: unknown): boolean {
  * It observes the members, because a callback on the result would hide an unhandled rejection. `uses` has those of each
  * promise before the race, and then those that the race has added.
  */
-function track(
-  { replay, step: block }: Code,
-  members: unknown[],
-  decisive: Outcome[],
-  uses: Map<object, number>,
-): void {
+function track(replay: Replay, members: unknown[], decisive: Outcome[], uses: Map<object, number>): void {
   const pending = new Set(members);
   // The outcome of another thenable is unknown here, so the apparent loser may have won.
   const isExact = !members.some(isOtherThenable);
@@ -74,7 +71,7 @@ function track(
   const onSettled = (member: unknown, outcome: Outcome): void => {
     if (!pending.delete(member)) return;
     if (isDecided && member instanceof Promise) {
-      block.losingPromises--;
+      workOf(member).isLosing = false;
       const { loss } = strandOf(member).root;
       if (loss) loss.isSettled = true;
     }
@@ -84,8 +81,8 @@ function track(
       const step = StepHandle.stepOf(loser);
       replay.losers.exist ||= !step || BLOCKS.includes(step.spec.kind);
       if (loser instanceof Promise) {
-        block.losingPromises++;
-        if (isExact) abandon(strandOf(loser), uses.get(loser)!);
+        workOf(loser).isLosing = true;
+        if (isExact) abandon(loser, uses.get(loser)!);
       }
       if (!step) continue;
       step.isLoser = true;
@@ -93,8 +90,6 @@ function track(
       if (isExact) step.listeners--;
       step.updateIgnored();
     }
-    // A promise does not show which steps it waits for.
-    if (block.losingPromises > 0) for (const step of block.block?.open ?? []) step.openAtLoss = step;
   };
   for (const member of pending) {
     // The `then` of another thenable may start its work again.
@@ -109,7 +104,8 @@ function track(
   for (const [promise, before] of uses) uses.set(promise, strandOf(promise).uses - before);
 }
 
-function abandon(member: Strand, usesOfRace: number): void {
+function abandon(promise: object, usesOfRace: number): void {
+  const member = strandOf(promise);
   member.uses -= usesOfRace;
-  member.root.loss = { member, isSettled: false };
+  member.root.loss = { member, isSettled: false, work: workOf(promise) };
 }

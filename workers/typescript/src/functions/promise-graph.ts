@@ -4,13 +4,14 @@
 // wrapper whose parent is the promise of the async function. The caller of a function is not reported. It is taken to
 // be the function that has begun just before without awaiting, or else the one that the current job continues.
 import { promiseHooks } from "node:v8";
+import { asBlock, asSdk, followWork, stopFollowingWork, type Work } from "./beneficiaries.js";
 import type { Cause } from "./listeners.js";
 
 export class Strand {
   /** The number of `await`s and callbacks that need its outcome. */
   uses = 0;
   /** Set once this promise, or one that `then` derives from it, has lost a native race. */
-  loss?: { member: Strand; isSettled: boolean };
+  loss?: { member: Strand; isSettled: boolean; work: Work };
   /** The result of the newest `Promise.all` or similar that has it, or a promise that `then` derives from it. */
   group?: { result: Strand; isOnlyUse: () => boolean };
   /** It stands for an `await` of a step. */
@@ -110,12 +111,15 @@ const hooks = {
   },
 };
 
-export function followPromises(cause: () => Cause | undefined): void {
+/** A function without signals has no `cause`, and needs no strands. */
+export function followPromises(cause?: () => Cause | undefined): void {
+  followWork();
   currentCause = cause;
-  stopHooks ??= promiseHooks.createHook(hooks) as () => void;
+  if (cause) stopHooks ??= promiseHooks.createHook(hooks) as () => void;
 }
 
 export function stopFollowingPromises(): void {
+  stopFollowingWork();
   stopHooks?.();
   stopHooks = fresh = continued = begun = resumed = currentCause = undefined;
 }
@@ -139,20 +143,21 @@ export function calledBy<T>(caller: Strand | undefined, code: () => T): T {
   begun = undefined;
   continued = caller;
   try {
-    return code();
+    return asSdk(code);
   } finally {
     ({ begun, continued } = outer);
   }
 }
 
-/** Runs the body of a block. */
-export function asMain<T>(body: () => T): T {
-  return calledBy(Object.assign(new Strand(), { isMain: true }), body);
+/** Runs the body of a block. An `await` would change the order of microtasks, on which replays depend. */
+// eslint-disable-next-line @typescript-eslint/require-await
+export async function asMain(body: () => unknown): Promise<unknown> {
+  return calledBy(Object.assign(new Strand(), { isMain: true }), () => asBlock(body));
 }
 
 /** Runs the `then` of a step. Returns its promise, and the function that waits for the step. */
 export function followThen<T>(callbacks: unknown[], then: () => Promise<T>): [Promise<T>, Strand | undefined] {
-  if (!stopHooks) return [then(), undefined];
+  if (!stopHooks) return [asSdk(then), undefined];
   const wrapper = callbacks.every(isNative) ? fresh : undefined;
   const caller = runningStrand();
   const promise = calledBy(caller, then);

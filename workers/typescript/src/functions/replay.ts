@@ -158,7 +158,7 @@ export class Replay {
     if (this.lookahead?.current) return this.lookahead.beginTurn();
     if (this.carryOver.trial) return this.carryOver.trial.beginTurn();
     followRejectionListeners();
-    if (this.hasSignals) followPromises(() => this.listeners.current());
+    followPromises(this.hasSignals ? () => this.listeners.current() : undefined);
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
     if (this.turn++ === 0) return this.enter(this.root, () => this.#main());
@@ -334,7 +334,7 @@ export class Replay {
     };
     scope.run({ code: { replay: this, step }, onUncaught }, () => {
       calledBy(undefined, () => {
-        new Promise((resolve) => resolve(asMain(body))).then(
+        asMain(body).then(
           (value) => this.#return(step, value),
           (error) => this.#end(step, () => failEntry(this, step, error)),
         );

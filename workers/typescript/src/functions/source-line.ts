@@ -12,7 +12,7 @@ const FRAME = /^\s*at (?:async )?(?:[^/\\\n]*? \()?(.+):(\d+):\d+\)?$/gm;
 /** In a bundle without a source map, this is the bundle. All its frames then count as those of the SDK. */
 const OWN_FILE = isBundled ? (ownFrame()?.file ?? "") : __filename;
 const SDK = basename(OWN_FILE) === "source-line.js" ? dirname(dirname(OWN_FILE)) + sep : OWN_FILE;
-const ENTERING_FILES = ["replay.js", "operations.js", "retries.js", "race.js", "promise-graph.js"].map((name) =>
+const ENTERING_FILES = ["replay.js", "operations.js", "retries.js", "race.js", "beneficiaries.js"].map((name) =>
   join(dirname(OWN_FILE), name),
 );
 const caches = new WeakMap<object, Map<string, string>>();
@@ -77,14 +77,7 @@ export function applicationFrames(): Frame[] {
 
 /** The calling JavaScript functions, nearest first, without those of the SDK. */
 export function callingFunctions(callee: (...args: never[]) => unknown, count = DEEP_FRAMES): Caller[] {
-  const [limit, prepare] = [Error.stackTraceLimit, Reflect.get(Error, "prepareStackTrace")];
-  const trace: { stack?: NodeJS.CallSite[] } = {};
-  Reflect.set(Error, "stackTraceLimit", count);
-  Reflect.set(Error, "prepareStackTrace", (_: Error, sites: NodeJS.CallSite[]) => sites);
-  Error.captureStackTrace(trace, callee);
-  const sites = Array.isArray(trace.stack) ? trace.stack : [];
-  Reflect.set(Error, "prepareStackTrace", prepare);
-  Reflect.set(Error, "stackTraceLimit", limit);
+  const sites = callSites(callee, count);
   return sites.flatMap((site, index) => {
     const [file, next] = [fileOf(site), sites[index + 1]];
     if (!file || isSdkFile(file)) return [];
@@ -94,6 +87,23 @@ export function callingFunctions(callee: (...args: never[]) => unknown, count = 
       isCallback: !LIBRARY.test(file) && !site.getFunctionName() && !!next && !next.getFileName() && !next.isAsync(),
     };
   });
+}
+
+/** True if the function is on the stack, and something has called it directly. */
+export function isCalledBy(caller: CallableFunction | NewableFunction): boolean {
+  return callSites(caller, 1).some((site) => !site.isAsync());
+}
+
+function callSites(callee: CallableFunction | NewableFunction, count: number): NodeJS.CallSite[] {
+  const [limit, prepare] = [Error.stackTraceLimit, Reflect.get(Error, "prepareStackTrace")];
+  const trace: { stack?: NodeJS.CallSite[] } = {};
+  Reflect.set(Error, "stackTraceLimit", count);
+  Reflect.set(Error, "prepareStackTrace", (_: Error, sites: NodeJS.CallSite[]) => sites);
+  Error.captureStackTrace(trace, callee);
+  const sites = Array.isArray(trace.stack) ? trace.stack : [];
+  Reflect.set(Error, "prepareStackTrace", prepare);
+  Reflect.set(Error, "stackTraceLimit", limit);
+  return sites;
 }
 
 export function sourceLine(): string {

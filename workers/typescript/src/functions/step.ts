@@ -1,5 +1,6 @@
 import { parse } from "../json.js";
 import type { Handler } from "../task.js";
+import { type Work, workOf } from "./beneficiaries.js";
 import { StepFailed, type StepPromise } from "./context.js";
 import type { SignalRef } from "./definition.js";
 import type { Handling } from "./listeners.js";
@@ -79,14 +80,12 @@ export class Step {
   group?: Strand;
   /** It has lost a native race. */
   isLoser = false;
-  /** The step that was open when a promise lost a native race: this one, or one whose result has led to it. */
-  openAtLoss?: Step;
+  /** The promise of its result. */
+  work?: Work;
   /** It is a wait for a signal or a timer, or a block with one. */
   hasWaited = false;
   /** The waits whose results have led to it. */
   earlierWaits?: WaitChain;
-  /** For a block: the promises that have lost a native race, and are still pending. */
-  losingPromises = 0;
   /** For a wait that returns only the payload: its signal. */
   signal?: SignalRef;
   onResult?: (result: StepRecord) => void;
@@ -155,6 +154,7 @@ export class StepHandle<T> implements StepPromise<T> {
     this.#step = step;
     this.#promise = step ? this.#nextResult(step, convert) : new Promise(() => {});
     if (!step) return;
+    step.work = workOf(this.#promise);
     step.isAwaited = false;
     step.listeners = 0;
     step.onReopen = () => void (this.#promise = this.#nextResult(step, convert));
