@@ -48,7 +48,7 @@ pub(crate) struct Changes {
     /// Keep waiting for new changes.
     #[arg(short, long)]
     follow: bool,
-    /// Where to begin without a cursor. The default is `now` with --follow, and otherwise `oldest`.
+    /// The position to read from without a cursor. The default is `now` with --follow, and otherwise `oldest`.
     #[arg(long, value_parser = ["now", "oldest"])]
     start: Option<String>,
     /// Continue after the cursor in this file, and save the new one after each page. The file need not exist.
