@@ -329,3 +329,33 @@ async fn unseen_signal_survives_a_failover_and_reaches_the_next_run() {
     drop((code, next));
     cluster.end().await;
 }
+
+fn steps_of(response: &UpdateFunctionResponse) -> Vec<&str> {
+    response.steps.iter().map(|step| step.step.as_str()).collect()
+}
+
+#[tokio::test(start_paused = true)]
+async fn held_results_are_released_one_at_a_time_when_the_code_is_blocked() {
+    let cluster = Cluster::start(3, settings(1)).await;
+    let node = cluster.node(number_of(&cluster, 0));
+    let mut code = Activation::start(node, "e").await;
+    for _ in 0..3 {
+        signal(node, "e").await;
+    }
+    let entries = vec![add("main.now@1", r#"{"kind":"value"}"#)];
+    let first = code.send(UpdateFunctionRequest { entries, has_more_entries: true, ..Default::default() }).await;
+    assert_eq!((first.applied, first.steps.len()), (1, 0));
+    assert_eq!(steps_of(&code.update([add("main.a@1", AWAIT)]).await), ["main.a@1"]);
+    assert_eq!(steps_of(&code.wait(Vec::new()).await), ["main.now@1"]);
+
+    // The poll is open before the result is held.
+    code.update([add("main.nap@1", r#"{"kind":"sleep","ms":1000}"#)]).await;
+    assert_eq!(steps_of(&code.wait(Vec::new()).await), ["main.nap@1"]);
+
+    // The code has continued with the output, so the older signal must follow it.
+    let task = code.update([add("main.s@1", INLINE)]).await.tasks.remove(0);
+    let chained = code.update([completed(&task, "1"), add("main.a@2", AWAIT)]).await;
+    assert_eq!(steps_of(&chained), ["main.s@1", "main.a@2"]);
+    drop(code);
+    cluster.end().await;
+}

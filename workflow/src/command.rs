@@ -35,6 +35,7 @@ pub(crate) mod redeliver;
 mod redrive;
 pub(crate) mod redrive_options;
 mod references;
+pub(crate) mod release;
 mod result;
 pub(crate) mod run;
 pub(crate) mod settle;

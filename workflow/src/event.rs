@@ -127,6 +127,9 @@ list::events! {
         /// Maximum time between task heartbeats.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         heartbeat_timeout_ms: Option<u64>,
+    } + {
+        /// True for the activation from which on the run's functions get their results in the order of the history.
+        orders_results: bool,
     }
     /// A step was skipped.
     StepSkipped {
@@ -414,6 +417,11 @@ list::events! {
         step: Key,
         /// Sequence number of the signal's `SignalReceived`.
         signal_seq: Seq,
+    }
+    /// A result that was held behind older signals went to the code of its function.
+    ResultReleased {
+        /// The step.
+        step: Key,
     }
 }
 

@@ -13,6 +13,7 @@
 //!
 //! - `definition/function.rs`: what a document declares
 //! - `state/function.rs`: the folded state; `state/journal.rs`: what a worker reads of it
+//! - `state/result_order.rs` and `command/release.rs`: the order in which the code gets signals and other results
 //! - `decide/function.rs`: the rules; `command/update_function.rs`: the worker's command
 
 use crate::event::working::Event;

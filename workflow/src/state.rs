@@ -24,6 +24,7 @@ pub(crate) mod function;
 pub(crate) mod journal;
 mod redriven;
 pub(crate) mod references;
+pub(crate) mod result_order;
 pub(crate) mod row_kind;
 pub(crate) mod rows;
 pub(crate) mod run_state;

@@ -8,7 +8,8 @@ use prost::Message;
 use workflow::command::{BATCH_EVENTS_MAX, Complete, DispatchTask, Token};
 use workflow::internal::CollectTree;
 use workflow::internal::working::{
-    Event, FunctionEntry, Recorded, Run, RunState, UpdateFunction, function_of, is_activation, is_inline,
+    Event, FunctionEntry, Recorded, ReleaseInline, ReleaseNext, Run, RunState, UpdateFunction, function_of,
+    is_activation, is_inline,
 };
 use workflow::key::{self, Key};
 use workflow::state::{Status, Unit};
@@ -43,6 +44,9 @@ impl ExecutionActorState {
             Some((cursor, true)) => {
                 progress.response.cursor = cursor;
                 progress.response.applied = self.apply_entries(commit, update)?;
+                if progress.response.applied as usize == update.entries.len() {
+                    self.release_if_blocked(commit, update);
+                }
             }
             Some(_) => self.command(commit, UpdateFunction::new(token, FunctionEntry::Restart))?,
             None => {}
@@ -71,15 +75,13 @@ impl ExecutionActorState {
     /// Returns the number of entries that were applied.
     fn apply_entries(&mut self, commit: &mut CommitBatch, update: &FunctionUpdate) -> Result<u32> {
         let (token, mut applied) = (&update.token, 0);
-        for entry in &update.entries {
+        for (index, entry) in update.entries.iter().enumerate() {
             let is_full = !commit.has_room() || commit.size >= BATCH_EVENTS_MAX;
             if self.must_proceed() || applied > 0 && is_full || self.function_held_by(token).is_none() {
                 break;
             }
             let is_applied = match entry {
-                Entry::Change(entry, details) => self
-                    .command(commit, UpdateFunction { token, entry: entry.clone(), details: details.clone() })
-                    .is_ok(),
+                Entry::Change(change, _) => self.apply_change(commit, token, change, &update.entries[index..]),
                 Entry::Complete(step, output) => self.complete_inline(commit, token, step, output)?,
             };
             if !is_applied {
@@ -90,6 +92,45 @@ impl ExecutionActorState {
         Ok(applied)
     }
 
+    /// Applies `change`, which is the first of `entries`, after those of the others that were ready before it.
+    fn apply_change(
+        &mut self,
+        commit: &mut CommitBatch,
+        token: &Token,
+        change: &FunctionEntry,
+        entries: &[Entry],
+    ) -> bool {
+        let mut changes = entries.iter().filter_map(|entry| match entry {
+            Entry::Change(change, details) => Some((change, details)),
+            Entry::Complete(..) => None,
+        });
+        let own = changes.next();
+        let Some((run, _)) = self.function_held_by(token) else { return false };
+        let earlier = run.ready_before(change, changes, |(change, _)| Some(*change));
+        earlier.into_iter().chain(own).all(|(entry, details)| {
+            let update = UpdateFunction { token, entry: entry.clone(), details: details.clone() };
+            !self.must_proceed() && self.command(commit, update).is_ok()
+        })
+    }
+
+    /// The code is blocked if it has sent all its entries, and knows all results. It knows those of its own `complete`.
+    fn release_if_blocked(&mut self, commit: &mut CommitBatch, update: &FunctionUpdate) {
+        let request = &update.request;
+        let Some((run, function)) = self.function_held_by(&update.token) else { return };
+        let is_own = |step: &Key| {
+            let completes = |token: &Token| run.dispatch_of(token).is_some_and(|dispatch| dispatch.unit == *step);
+            update.entries.iter().any(|entry| matches!(entry, Entry::Complete(token, _) if completes(token)))
+        };
+        let is_blocked = run.state().tables.held_steps(function).next().is_some()
+            && !request.has_more_entries
+            && request.journal_after.is_none()
+            && run.state().results_after(function, request.cursor).all(|(step, _)| is_own(step));
+        if is_blocked && !self.must_proceed() {
+            // A pause refuses it, and its end wakes the update.
+            drop(self.command(commit, ReleaseNext { token: &update.token }));
+        }
+    }
+
     /// The code may have continued with this output already. If the output is refused, the code must start over.
     fn complete_inline(
         &mut self,
@@ -98,12 +139,15 @@ impl ExecutionActorState {
         step: &Token,
         output: &Payload,
     ) -> Result<bool> {
-        let is_own = self.function_held_by(token).is_some_and(|(run, function)| {
-            let unit = run.dispatch_of(step).map(|dispatch| &dispatch.unit);
-            unit.is_some_and(|key| function_of(key) == Some(function) && run.state().unit(key).is_some_and(is_inline))
+        let own = self.function_held_by(token).and_then(|(run, function)| {
+            let key = &run.dispatch_of(step)?.unit;
+            (function_of(key) == Some(function) && run.state().unit(key).is_some_and(is_inline)).then(|| key.clone())
         });
-        if is_own && self.handle_result(commit, step, Complete { token: step, output: output.clone() })?.accepted {
-            return Ok(true);
+        if let Some(key) = own
+            && self.handle_result(commit, step, Complete { token: step, output: output.clone() })?.accepted
+        {
+            let is_held = self.function_held_by(token).is_some_and(|(run, _)| run.state().is_held(&key));
+            return Ok(!is_held || !self.must_proceed() && self.command(commit, ReleaseInline { step: &key }).is_ok());
         }
         // After a split decision, the worker sends the entry again and gets here again.
         if !self.must_proceed() && self.function_held_by(token).is_some() {
@@ -193,7 +237,11 @@ pub(super) fn note_changes(commit: &mut CommitBatch, run: &Run, events: &[Record
                 commit.inline_claims.extend(state.unit(step).is_some_and(is_inline).then(|| step.clone()));
                 if matches!(
                     event,
-                    Event::StepSucceeded(_) | Event::StepFailed(_) | Event::StepSkipped(_) | Event::StepScheduled(_)
+                    Event::StepSucceeded(_)
+                        | Event::StepFailed(_)
+                        | Event::StepSkipped(_)
+                        | Event::StepScheduled(_)
+                        | Event::ResultReleased(_)
                 ) {
                     wake_function(commit, state, step);
                 }
@@ -252,7 +300,7 @@ fn encode_step(state: &RunState, key: &str, result: Option<&Unit>) -> pb::Functi
     let error = unit.error.as_ref().filter(|_| unit.status == Status::Failed);
     let payload = error.map_or(unit.output.as_ref(), |error| error.details.as_ref());
     pb::FunctionStep {
-        seq: unit.done.unwrap_or_default(),
+        seq: state.tables.result_seq(key, unit).unwrap_or_default(),
         finished_at_ms: unit.finished_at_ms.unwrap_or_default(),
         payload: payload.map(|payload| Bytes::copy_from_slice(payload.as_str().as_bytes())),
         error_code: error.map(|error| error.code.clone()),

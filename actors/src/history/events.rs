@@ -67,7 +67,8 @@ events! {
         8 signal,
         9 timeout_ms,
         10 queue_timeout_ms,
-        11 heartbeat_timeout_ms
+        11 heartbeat_timeout_ms,
+        12 orders_results
     }
     7 StepSkipped { 1 step, 2 reason }
     8 StepDispatched { 1 step, 2 attempt, 3 token, 4 worker_id, 5 worker_session, 6 deadline_ms }
@@ -102,4 +103,5 @@ events! {
     37 StepAdded { 1 step, 2 spec, 3 input }
     38 ItemCorrected { 1 step, 2 item }
     39 SignalReturned { 1 step, 2 signal_seq }
+    40 ResultReleased { 1 step }
 }

@@ -1560,6 +1560,7 @@ export interface components {
             cursor?: number | null;
             entries?: components["schemas"]["FunctionEntryInput"][] | null;
             free_slots?: number | null;
+            has_more_entries?: boolean | null;
             journal_after?: string | null;
             only?: string[] | null;
             request_id?: number | null;

@@ -14,7 +14,7 @@ pub(super) fn author<'s>(state: &'s RunState, event: &Event) -> Option<&'s Key> 
     let step = event.step()?;
     let activation = &state.current_activation(function_of(step)?)?.unit;
     let is_entry = match event {
-        Event::StepAdded(_) => true,
+        Event::StepAdded(_) | Event::ResultReleased(_) => true,
         // A closing that is in progress returns signals by itself.
         Event::SignalReturned(_) => {
             key::chain(step).all(|at| state.closing(at).is_none() || state.unit(at).is_some_and(Unit::is_resolved))
@@ -38,6 +38,12 @@ impl Simulation<'_> {
     /// Repeats an entry, if the candidate's run has reached its scope.
     pub(super) fn apply_entry(&mut self, event: &Event) {
         let (facts, Some(step)) = (self.facts_and_queue().0, event.step()) else { return };
+        if matches!(event, Event::ResultReleased(_)) {
+            if self.state.is_held(step) {
+                self.emit(event.clone());
+            }
+            return;
+        }
         if is_discard(event) {
             if facts.unit(step).is_some_and(|unit| unit.status == Status::Succeeded) {
                 self.emit(event.clone());

@@ -130,8 +130,8 @@ impl<'a> Simulation<'a> {
         let steps = (!was_over || recorded.action != RedriveAction::Retry).then_some(named);
         let redrive = Redrive { steps, action: recorded.action, output: recorded.output.clone() };
         let events = match recorded.parent_attempt {
-            Some(attempt) => continue_child(&self.state, attempt).map(|event| vec![event]),
-            None => redrive.events(&self.state),
+            Some(attempt) => continue_child(&self.state, &self.state.tables, attempt).map(|event| vec![event]),
+            None => redrive.events(&self.state, &self.state.tables),
         };
         for mut event in events.unwrap_or_default() {
             if let Event::WorkflowRedriven(redriven) = &mut event {

@@ -9,6 +9,7 @@ use super::report::Difference;
 use super::simulated_run::{Cause, Offer, RunIndex};
 use super::world::{Action, World};
 use crate::collect::CollectTree;
+use crate::command::release::ReleaseNext;
 use crate::command::update_function::UpdateFunction;
 use crate::command::{DispatchTask, Fail, Token};
 use crate::definition::function::ACTIVATION_SUFFIX;
@@ -62,7 +63,10 @@ impl World<'_> {
         let (run, mut woken) = (&simulated.run, Vec::new());
         simulated.activations.retain(|_, activation| run.activation_of(&activation.token).is_some());
         for (key, activation) in simulated.activations.iter_mut().filter(|_| !run.state().head.paused) {
-            if !activation.is_due && activation.cursor != run.state().newest_cursor(key::parent(key)) {
+            let function = key::parent(key);
+            let has_news = activation.cursor != run.state().newest_cursor(function)
+                || run.state().tables.held_steps(function).next().is_some();
+            if !activation.is_due && has_news {
                 activation.is_due = true;
                 woken.push(key.clone());
             }
@@ -78,6 +82,11 @@ impl World<'_> {
         activation.is_due = false;
         if run.state().head.paused {
             return;
+        }
+        if activation.coroutine.is_some() && activation.cursor == run.state().newest_cursor(function) {
+            let token = activation.token.clone();
+            drop(self.send_to_run(at, ReleaseNext { token: &token }));
+            return self.effects(at);
         }
         let cursor = std::mem::replace(&mut activation.cursor, run.state().newest_cursor(function));
         let response = match &mut activation.coroutine {
@@ -95,8 +104,12 @@ impl World<'_> {
         // A rejection only means that an earlier entry has ended the activation.
         match result {
             Ok(entries) => {
-                for (entry, details) in entries {
-                    drop(self.send_to_run(at, UpdateFunction { token, entry, details }));
+                for (index, own) in entries.iter().enumerate() {
+                    let later = entries[index + 1..].iter();
+                    let earlier = self.runs[at.0].run.ready_before(&own.0, later, |(entry, _)| Some(entry));
+                    for (entry, details) in earlier.into_iter().chain([own]).cloned() {
+                        drop(self.send_to_run(at, UpdateFunction { token, entry, details }));
+                    }
                 }
             }
             Err(error) => drop(self.send_to_run(at, Fail { token, error, unknown: false })),

@@ -156,7 +156,7 @@ fn encode_step(run: &Run, key: &str, spec: Option<&str>, result: Option<&Unit>) 
     let mut step = json!({
         "step": key,
         "spec": spec,
-        "seq": result.and_then(|unit| unit.done),
+        "seq": result.and_then(|unit| run.state().tables.result_seq(key, unit)),
         "finished_at_ms": result.and_then(|unit| unit.finished_at_ms),
         "payload": payload.map(Payload::as_str),
         "error_code": error.map(|error| &error.code),

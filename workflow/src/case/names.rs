@@ -17,7 +17,7 @@ use crate::value::pointer::join;
 /// The name that stands for the workflow itself where an event line would name a step.
 const WORKFLOW: &str = "(workflow)";
 /// Prefixes of the event types whose lines have a step as their second word.
-const ABOUT_STEPS: [&str; 8] = [
+const ABOUT_STEPS: [&str; 9] = [
     "Step",
     "Timer",
     "RetryScheduled",
@@ -25,6 +25,7 @@ const ABOUT_STEPS: [&str; 8] = [
     "Handler",
     "SignalConsumed",
     "SignalReturned",
+    "ResultReleased",
     "StaleResultIgnored",
 ];
 

@@ -13,6 +13,7 @@ use crate::event::working::{Event, WorkflowRedriven};
 use crate::event::{Parent, RedriveAction};
 use crate::function::is_activation;
 use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::state::run_state::NewerTables;
 use crate::state::{Execution, RunStatus, Status, UndoOutcome, Unit, Work};
 
 /// The work that is tried again, with the definition that the run has by then.
@@ -56,14 +57,14 @@ impl Recovery {
                 redrive.steps.iter_mut().for_each(|steps| steps.retain(|key| !queued.contains(key)));
                 let has_others = redrive.steps.as_ref().map_or(state.head.attention > 0, |steps| !steps.is_empty());
                 if has_others || queued.is_empty() {
-                    redrive.events_after_migrations(state, revised)?
+                    redrive.events_after_migrations(state, facts.tables, revised)?
                 } else {
                     Vec::new()
                 }
             }
             Self::RedriveWith(redrive, options) => return options.events(redrive, facts, revised),
             Self::QueuedTasks => Vec::new(),
-            Self::ByParent(attempt) => vec![continue_child(state, attempt)?],
+            Self::ByParent(attempt) => vec![continue_child(state, facts.tables, attempt)?],
         };
         if !queued.is_empty() {
             events.push(WorkflowRedriven::retry(queued).into());
@@ -73,7 +74,7 @@ impl Recovery {
 }
 
 /// Unlike an operator, a parent also continues a cancelled run: its own failure cancels its other children.
-pub(crate) fn continue_child(state: &Execution, attempt: u32) -> Result<Event, Refusal> {
+pub(crate) fn continue_child(state: &Execution, tables: &NewerTables, attempt: u32) -> Result<Event, Refusal> {
     let steps = match state.head.status {
         // A quorum recovery has lost the end that the parent received.
         RunStatus::Running => Vec::new(),
@@ -81,7 +82,7 @@ pub(crate) fn continue_child(state: &Execution, attempt: u32) -> Result<Event, R
         _ if !state.undo_lists.is_empty() => return Err(Refusal::NotRedrivable("compensations have run in it")),
         _ if state.head.force => return Err(Refusal::NotRedrivable("it was cancelled by force")),
         _ if state.head.started_at_ms.is_none() => return Err(Refusal::NotRedrivable("it never started")),
-        _ => reopened(state, ROOT),
+        _ => reopened(state, tables, ROOT),
     };
     Ok(WorkflowRedriven { parent_attempt: Some(attempt), ..WorkflowRedriven::retry(steps) }.into())
 }

@@ -12,6 +12,7 @@ use crate::event::{RedriveAction, Seq};
 use crate::failpoint::{self, Failpoint};
 use crate::function::{STEP_CANCELLED, function_of, is_activation, is_added};
 use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::state::run_state::NewerTables;
 use crate::state::{Execution, RunStatus, Status, Unit};
 use crate::value::Payload;
 
@@ -82,10 +83,11 @@ impl Redrive {
     pub(super) fn events_after_migrations(
         self,
         state: &Execution,
+        tables: &NewerTables,
         revised: &BTreeSet<String>,
     ) -> Result<Vec<Event>, Refusal> {
         let (mut events, mut steps) = (Vec::new(), Vec::new());
-        for event in self.events(state)? {
+        for event in self.events(state, tables)? {
             match event {
                 Event::TimerFired(fired) if revised.contains(&step_name(&fired.step)) => steps.push(fired.step),
                 event => events.push(event),
@@ -97,9 +99,9 @@ impl Redrive {
         Ok(events)
     }
 
-    pub(crate) fn events(self, state: &Execution) -> Result<Vec<Event>, Refusal> {
+    pub(crate) fn events(self, state: &Execution, tables: &NewerTables) -> Result<Vec<Event>, Refusal> {
         if state.head.status == RunStatus::Running {
-            return self.events_while_running(state);
+            return self.events_while_running(state, tables);
         }
         if !matches!(state.head.status, RunStatus::Failed | RunStatus::TimedOut) {
             return Err(Refusal::NotRedrivable("only a failed or timed-out execution can be redriven"));
@@ -112,7 +114,7 @@ impl Redrive {
         if state.head.parent.is_some() {
             return Err(Refusal::NotRedrivable("the parent has already received the result; redrive the parent"));
         }
-        let all = reopened(state, ROOT);
+        let all = reopened(state, tables, ROOT);
         let retries = self.action == RedriveAction::Retry;
         if self.steps.iter().flatten().any(|key| !all.contains(key)) {
             return Err(Refusal::NotRedrivable("a named step neither failed nor was cancelled"));
@@ -138,7 +140,7 @@ impl Redrive {
         Ok(events)
     }
 
-    fn events_while_running(self, state: &Execution) -> Result<Vec<Event>, Refusal> {
+    fn events_while_running(self, state: &Execution, tables: &NewerTables) -> Result<Vec<Event>, Refusal> {
         let steps = self
             .steps
             .unwrap_or_else(|| by_first_event(state.units.iter().filter(|(_, unit)| unit.status == Status::Suspended)));
@@ -179,7 +181,7 @@ impl Redrive {
                 return Err(Refusal::NotRedrivable("the step is partly compensated; resolve or fail it"));
             }
             let with_inside = |key: &Key| {
-                if key::is_undo(key) { vec![key.clone()] } else { reopened(state, key) }
+                if key::is_undo(key) { vec![key.clone()] } else { reopened(state, tables, key) }
             };
             steps = steps.iter().flat_map(with_inside).collect();
         }
@@ -227,7 +229,7 @@ fn was_compensated(state: &Execution, key: &str) -> bool {
 /// Returns the units at or below `top` that a redrive with `retry` reopens, in creation order: unhandled failures,
 /// cancelled units, and `top` itself if it is suspended. The search does not descend into units that keep their state
 /// or open a new attempt.
-pub(super) fn reopened(state: &Execution, top: &str) -> Vec<Key> {
+pub(super) fn reopened(state: &Execution, tables: &NewerTables, top: &str) -> Vec<Key> {
     let (mut out, mut closed): (Vec<Key>, HashSet<Key>) = (Vec::new(), Default::default());
     let functions = FunctionProgress::of(state, top);
     for key in by_first_event(state.units.under(top)) {
@@ -244,7 +246,7 @@ pub(super) fn reopened(state: &Execution, top: &str) -> Vec<Key> {
             {
                 true
             }
-            Status::Failed => unit.handled && !functions.is_last_failure(&key, unit),
+            Status::Failed => unit.handled && !functions.is_last_failure(&key, tables.result_seq(&key, unit)),
             Status::Cancelled => functions.is_replaced(&key, unit),
             Status::Suspended => &*key != top,
             _ => false,
@@ -281,9 +283,10 @@ impl<'a> FunctionProgress<'a> {
         progress
     }
 
-    /// True if the code has added no step since this failure. No effect depends on it, so it can be taken back.
-    fn is_last_failure(&self, key: &str, unit: &Unit) -> bool {
-        function_of(key).and_then(|function| self.steps.get(function)).is_some_and(|seq| Some(*seq) <= unit.done)
+    /// True if the code has added no step since it got this failure. No effect depends on it, so it can be taken back.
+    fn is_last_failure(&self, key: &str, failure: Option<Seq>) -> bool {
+        let newest = function_of(key).and_then(|function| self.steps.get(function));
+        newest.is_some_and(|newest| failure.is_none_or(|failure| *newest <= failure))
     }
 
     /// True for an activation that a migration has ended.

@@ -2,6 +2,7 @@
 
 use serde_json::{Map, Value as Json};
 
+use crate::command::release::next_releases;
 use crate::command::run::Run;
 use crate::command::{Command, CommandContext, Complete, Refusal, Token};
 use crate::decide::facts::Facts;
@@ -111,8 +112,11 @@ impl Command for UpdateFunction<'_> {
         let invalid = |reason| {
             Some(update.suspend("FUNCTION_INVALID", format!("{subject:.1000}: {reason}{}", source_of(&entry))))
         };
-        let discards = match (&entry, &event) {
+        let preceding = match (&entry, &event) {
             (FunctionEntry::Cancel(step), Ok(None)) => update.revoke(step),
+            (FunctionEntry::Park(cursor), _) if update.is_newest(*cursor) => {
+                next_releases(run.state(), update.function).into_iter().map(Event::from).collect()
+            }
             (FunctionEntry::Return(scope, _), Ok(Some(_))) => update.discard_unseen_in(scope),
             (_, Ok(Some(Event::StepAdded(added)))) if is_continuation(added) => {
                 update.discard_unseen_in(update.function)
@@ -120,7 +124,7 @@ impl Command for UpdateFunction<'_> {
             _ => Vec::new(),
         };
         let event = event.unwrap_or_else(invalid);
-        discards.into_iter().chain(event).for_each(|event| context.emit(event));
+        preceding.into_iter().chain(event).for_each(|event| context.emit(event));
         Ok(())
     }
 }
@@ -188,9 +192,9 @@ impl<'a> Update<'a> {
     }
 
     fn unseen(&self, step: &str) -> Option<&'a Unit> {
-        self.facts.unit(step).filter(|unit| {
-            unit.status == Status::Succeeded && self.details.seen.is_some_and(|seen| unit.done > Some(seen))
-        })
+        let seen = self.details.seen?;
+        let unit = self.facts.unit(step).filter(|unit| unit.status == Status::Succeeded)?;
+        self.facts.tables.result_seq(step, unit).is_none_or(|seq| seq > seen).then_some(unit)
     }
 
     fn is_revocable(&self, step: &str) -> bool {
@@ -209,10 +213,13 @@ impl<'a> Update<'a> {
     /// Discards the results that the code has not seen when it ends their scope.
     fn discard_unseen_in(&self, scope: &str) -> Vec<Event> {
         let seen = self.details.seen.unwrap_or(Seq::MAX);
-        let unseen = self.facts.tables.results_since(self.function, seen).filter(|link| {
-            key::parent(&link.step) == scope && self.unseen(&link.step).is_some_and(|it| it.done == Some(link.seq))
+        let tables = self.facts.tables;
+        let released = tables.results_since(self.function, seen).filter(|link| {
+            self.facts.unit(&link.step).is_some_and(|unit| tables.result_seq(&link.step, unit) == Some(link.seq))
         });
-        unseen.flat_map(|link| self.discard(&link.step)).collect()
+        let steps = released.map(|link| &link.step).chain(tables.held_steps(self.function));
+        let unseen = steps.filter(|step| key::parent(step) == scope && self.unseen(step).is_some());
+        unseen.flat_map(|step| self.discard(step)).collect()
     }
 
     /// Returns the step's unused signals. The failure also makes an open item of a keyed one.
@@ -293,8 +300,12 @@ impl<'a> Update<'a> {
         Ok(self.open_scope(scope)?.map(|_| StepClosing { step: scope.clone(), reason, output, error }.into()))
     }
 
+    fn is_newest(&self, cursor: Seq) -> bool {
+        self.facts.tables.functions.get(self.function).is_none_or(|row| row.last_result == cursor)
+    }
+
     fn park(&self, cursor: Seq) -> Decision {
-        if self.facts.tables.functions.get(self.function).is_some_and(|row| row.last_result != cursor) {
+        if !self.is_newest(cursor) || self.facts.tables.held_steps(self.function).next().is_some() {
             return Ok(Some(self.restart()));
         }
         require(self.has_pending_step(), || "the code waits, but no step is open".into())?;

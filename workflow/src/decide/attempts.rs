@@ -168,6 +168,7 @@ impl Walk<'_> {
             timeout_ms: None,
             queue_timeout_ms: None,
             heartbeat_timeout_ms: None,
+            orders_results: None,
         }
     }
 
@@ -270,6 +271,7 @@ impl Facts<'_> {
             timeout_ms: unit.timeout_ms,
             queue_timeout_ms: unit.queue_timeout_ms,
             heartbeat_timeout_ms: unit.heartbeat_timeout_ms,
+            orders_results: None,
         }
     }
 }

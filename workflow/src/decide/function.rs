@@ -29,7 +29,11 @@ impl Walk<'_> {
         if unit.output.is_some() || row.continuation.is_some() {
             return next(closing_with_output(path, CloseReason::Done, Some(unit.output.clone().unwrap_or_default())));
         }
-        let has_news = || unit.done < Some(row.last_result) || self.tables.ready_inline_steps(path).next().is_some();
+        let has_news = || {
+            unit.done < Some(row.last_result)
+                || self.tables.ready_inline_steps(path).next().is_some()
+                || self.tables.held_steps(path).next().is_some()
+        };
         let is_migrated = || unit.work != self.activation_queue(path).map(Work::Task);
         match unit.status {
             Status::Succeeded if !has_news() && !is_migrated() => Ok(()),
@@ -46,7 +50,9 @@ impl Walk<'_> {
             Err(fault) => return next(closing_failed(path, fault)),
         };
         let first = self.first_attempt(&activation_key(path, number));
-        next(StepScheduled { input, queue: self.activation_queue(path), ..first })
+        let awaits_signals = self.function(path).is_some_and(|(_, contract)| !contract.uses.signals.is_empty());
+        let orders_results = (self.rules >= 3 && awaits_signals && !self.tables.orders_results()).then_some(true);
+        next(StepScheduled { input, queue: self.activation_queue(path), orders_results, ..first })
     }
 
     /// The input of the `function` step at `key`. It is null for any other step.

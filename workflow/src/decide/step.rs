@@ -8,6 +8,7 @@ use crate::definition::{Deadline, DurationSpec, Kind, OnExpiry, Step};
 use crate::event::working::{Event, StepSkipped, StepSucceeded};
 use crate::event::{CloseReason, SkipReason, TaskError};
 use crate::expression::Template;
+use crate::function::function_of;
 use crate::function::spec::AddedKind;
 use crate::input_mistakes::seconds_mistake;
 use crate::key::{self, DEADLINE, Key, ROOT};
@@ -279,6 +280,10 @@ impl Walk<'_> {
                 && value.as_str().is_none()
             {
                 return self.unit_fails(key, &TaskError::expression(mistake));
+            }
+            // A timer would fire only after the code has got later signals.
+            if at_ms <= self.now_ms && function_of(key).is_some_and(|it| self.tables.holds_results(self.state, it)) {
+                return next(succeeded(key, 1, Some(Payload::null())));
             }
             return next(timer(key.clone(), at_ms));
         }

@@ -44,7 +44,7 @@ events_with_step! {
     SignalConsumed StaleResultIgnored CompensationStarted CompensationFailed CompensationCompleted HandlerStarted
     HandlerFinished
     @newer
-    StepAdded ItemCorrected SignalReturned
+    StepAdded ItemCorrected SignalReturned ResultReleased
 }
 
 impl Event {

@@ -92,7 +92,7 @@ pub(crate) struct StepSpec {
     pub kept_abandoned: Option<Abandoned>,
     execution: Option<String>,
     pub key: Option<String>,
-    ms: Option<u64>,
+    pub ms: Option<u64>,
     language: Option<String>,
     timeout_ms: Option<u64>,
     queue_timeout_ms: Option<u64>,

@@ -1,8 +1,9 @@
 //! The signals that a function has left in the buffer although it has taken a later one.
 //!
 //! A wait takes only signals of its own name, so a `close` can overtake the `item` signals that were sent before it.
+//! A timer can do the same, if the listener is still busy with an earlier signal.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use super::fold::Signal;
 use crate::event::Seq;
@@ -17,21 +18,45 @@ pub(super) struct AwaitedNames {
     first: HashMap<String, Seq>,
     /// The last event that added a wait, or in which one took a signal.
     last: HashMap<String, Seq>,
+    /// The event that added a function's newest wait.
+    newest: HashMap<String, Seq>,
+    /// The names of the signals that have gone back since a function added its last step.
+    returned: HashSet<String>,
 }
 
 impl AwaitedNames {
     pub(super) fn apply(&mut self, event: &Event, seq: Seq, signals: &BTreeMap<Seq, Signal>) {
+        match event {
+            Event::StepAdded(_) => self.returned.clear(),
+            Event::SignalReturned(it) => self.returned.extend(signals.get(&it.signal_seq).map(|it| it.name.clone())),
+            _ => {}
+        }
         let name = match event {
             Event::StepAdded(added) if added.spec.as_str().contains("returns_signal") => {
                 let spec = serde_json::from_str::<StepSpec>(added.spec.as_str()).ok();
                 let Some(wait) = spec.filter(|spec| spec.returns_signal) else { return };
                 self.first.entry(wait.target.clone()).or_insert(seq);
+                self.newest.insert(wait.target.clone(), seq);
                 Some(wait.target)
             }
             Event::SignalConsumed(consumed) => signals.get(&consumed.signal_seq).map(|signal| signal.name.clone()),
             _ => None,
         };
         self.last.extend(name.map(|name| (name, seq)));
+    }
+
+    /// The signals that were in the buffer when a listener came back for more, but that the end of the run kept from it.
+    pub(super) fn backlog(&self, signals: &BTreeMap<Seq, Signal>) -> HashSet<Seq> {
+        let mut taken = HashSet::new();
+        let mut backlog = HashSet::new();
+        for (&seq, signal) in signals.iter().filter(|(_, signal)| self.returned.contains(&signal.name)) {
+            if signal.receiver.is_some() {
+                taken.insert(&signal.name);
+            } else if taken.contains(&signal.name) && self.newest.get(&signal.name).is_some_and(|&wait| seq < wait) {
+                backlog.insert(seq);
+            }
+        }
+        backlog
     }
 
     /// The overtaken signals, each with the name of a later one that a function has taken. A signal is only a surplus

@@ -1,8 +1,11 @@
 //! The state of each signal, and the items of those that were dropped.
 
+use std::collections::HashMap;
+
 use super::fold::{LedgerFold, Moment};
 use super::scopes::Stop;
 use super::{Item, ItemKind, Ledger, SignalRow, SignalState};
+use crate::event::Seq;
 use crate::key::{self, Key, ROOT};
 use crate::state::RunStatus;
 
@@ -15,7 +18,7 @@ pub(super) fn is_redelivery(dedup_id: Option<&str>) -> bool {
 
 impl LedgerFold {
     pub(super) fn add_signals(&self, ledger: &mut Ledger) {
-        let overtaken = (self.status == RunStatus::Completed).then(|| self.awaited.overtaken(&self.signals));
+        let mut unserved = self.unserved_signals();
         for (&seq, signal) in &self.signals {
             let stop = signal.receiver.as_deref().and_then(|receiver| self.stop_around(receiver));
             let is_stopped = |scope: &str| self.scopes.stop_of(scope).is_some();
@@ -59,14 +62,10 @@ impl LedgerFold {
                     let item = Item::new(ItemKind::DroppedSignal, &Key::root(), since, message);
                     ledger.items.push(Item { signal: Some(seq), ..item });
                 }
-                None => {
-                    let later = overtaken.as_ref().and_then(|overtaken| overtaken.get(&seq));
-                    ledger.items.extend(later.map(|later| {
-                        let message = format!("The signal {} was not taken, but a later {later} was", signal.name);
-                        let item = Item::new(ItemKind::DroppedSignal, &Key::root(), self.last, message);
-                        Item { signal: Some(seq), ..item }
-                    }));
-                }
+                None => ledger.items.extend(unserved.remove(&seq).map(|reason| {
+                    let message = format!("The signal {} was not taken, {reason}", signal.name);
+                    Item { signal: Some(seq), ..Item::new(ItemKind::DroppedSignal, &Key::root(), self.last, message) }
+                })),
             }
             ledger.signals.push(SignalRow {
                 seq,
@@ -76,6 +75,18 @@ impl LedgerFold {
                 received_at_ms: signal.received_at_ms,
             });
         }
+    }
+
+    /// The signals that a completed function should have taken, each with the end of its message.
+    fn unserved_signals(&self) -> HashMap<Seq, String> {
+        if self.status != RunStatus::Completed {
+            return HashMap::new();
+        }
+        let backlog = self.awaited.backlog(&self.signals).into_iter();
+        let backlog =
+            backlog.map(|seq| (seq, "because the function returned before its listener got to it".to_owned()));
+        let overtaken = self.awaited.overtaken(&self.signals).into_iter();
+        backlog.chain(overtaken.map(|(seq, later)| (seq, format!("but a later {later} was")))).collect()
     }
 
     /// The innermost stop of `receiver` or a scope around it. It is final once any scope outside has gone on.

@@ -293,6 +293,7 @@ fn is_command(event: &Event) -> bool {
             | Event::SignalReceived(_)
             | Event::StepAdded(_)
             | Event::ItemCorrected(_)
+            | Event::ResultReleased(_)
     )
 }
 

@@ -21,6 +21,7 @@ use crate::value::Payload;
 
 pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>], new: &DefinitionExtras) -> Vec<Event> {
     let mut ordered: Vec<(Seq, Event)> = Vec::new();
+    let mut results: Vec<((Seq, Seq), Event)> = Vec::new();
     for kept in units {
         let (step, unit) = (new_key(&kept.source), kept.unit);
         let done = unit.done.unwrap_or(unit.since);
@@ -38,11 +39,13 @@ pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>], new: &DefinitionE
         if kept.extent == Extent::Abandoned && !matches!(unit.status, Status::Succeeded | Status::Failed) {
             ordered.push((done, StepCancelled { step }.into()));
         } else if kept.extent != Extent::Partial {
-            ordered.extend(outcome(step, kept, attributes(origin, kept, new)).into_iter().map(|event| (done, event)));
+            let turn = turn_of_result(origin, &kept.source, done);
+            results.extend(outcome(step, kept, attributes(origin, kept, new)).into_iter().map(|it| ((turn, done), it)));
         }
     }
     ordered.extend(releases(origin, units));
-    ordered.sort_by_key(|(seq, _)| *seq);
+    let mut ordered = Vec::from_iter(ordered.into_iter().map(|(seq, event)| ((seq, 0), event)).chain(results));
+    ordered.sort_by_key(|(place, _)| *place);
     let mut events: Vec<Event> = ordered.into_iter().map(|(_, event)| event).collect();
     // Cancel and redrive the missing elements. Otherwise a `for` would continue after its highest kept element.
     let steps = missing_elements(units);
@@ -51,6 +54,16 @@ pub(super) fn write(origin: &RunState, units: &[KeptUnit<'_>], new: &DefinitionE
         events.push(WorkflowRedriven::retry(steps).into());
     }
     events
+}
+
+/// The new run holds none of the kept results, so they come in the order in which the code has got them. A block's
+/// result must still follow those of its steps.
+fn turn_of_result(origin: &RunState, key: &str, done: Seq) -> Seq {
+    if !is_added(key) {
+        return done;
+    }
+    let turns = key::chain(key).filter_map(|at| origin.tables.result_seq(at, origin.unit(at)?));
+    turns.min().unwrap_or(Seq::MAX).max(done)
 }
 
 /// Adds a step of a function again. A value keeps its time, because the code reads that as the clock.
@@ -170,6 +183,7 @@ fn idempotency_key(step: &Key, key: &str) -> StepScheduled {
         timeout_ms: None,
         queue_timeout_ms: None,
         heartbeat_timeout_ms: None,
+        orders_results: None,
     }
 }
 

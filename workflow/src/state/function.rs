@@ -201,7 +201,7 @@ impl RunState {
                 }
             }
             (Event::StepAdded(event), _) => self.add_step(event, recorded.seq),
-            (Event::TimerStarted(_) | Event::TimerFired(_), _) => {}
+            (Event::TimerStarted(_) | Event::TimerFired(_) | Event::ResultReleased(_), _) => {}
             (_, Some(step)) if is_activation(step) => self.note_activation(step, recorded.seq),
             (event, Some(step)) if is_added(step) => {
                 self.index_step(step);
@@ -210,7 +210,8 @@ impl RunState {
                 if matches!(event, Event::StepSkipped(_)) {
                     self.base.with_unit(step, |unit| unit.output = Some(Payload::null()));
                 }
-                if has_failed || matches!(event, Event::StepSucceeded(_) | Event::StepSkipped(_)) {
+                let is_result = has_failed || matches!(event, Event::StepSucceeded(_) | Event::StepSkipped(_));
+                if is_result && !self.hold(step, recorded.seq) {
                     self.link_result(step, recorded.seq);
                 }
             }
@@ -250,7 +251,7 @@ impl RunState {
         }
     }
 
-    fn link_result(&mut self, step: &Key, seq: Seq) {
+    pub(super) fn link_result(&mut self, step: &Key, seq: Seq) {
         let Some(function) = function_of(step) else { return };
         let Some(row) = self.tables.functions.get_mut(function) else { return };
         let previous = std::mem::replace(&mut row.last_result, seq);

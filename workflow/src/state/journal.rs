@@ -38,9 +38,10 @@ impl RunState {
     /// The results after a cursor, in history order.
     pub fn results_after<'a>(&'a self, function: &'a str, cursor: Seq) -> impl Iterator<Item = (&'a Key, &'a Unit)> {
         // A redrive or a cancel may have taken a result back.
-        self.tables
-            .results_since(function, cursor)
-            .filter_map(|link| Some((&link.step, self.unit(&link.step).filter(|unit| unit.done == Some(link.seq))?)))
+        self.tables.results_since(function, cursor).filter_map(|link| {
+            let unit = self.unit(&link.step)?;
+            (self.tables.result_seq(&link.step, unit) == Some(link.seq)).then_some((&link.step, unit))
+        })
     }
 
     /// True if this build has added the function's newest step, and so agrees with all its finished blocks.
@@ -161,6 +162,7 @@ impl RunState {
     }
 
     fn result_at(&self, key: &str, cursor: Seq) -> Option<&Unit> {
-        self.unit(key).filter(|unit| unit.status != Status::Cancelled && unit.done.is_some_and(|done| done <= cursor))
+        let unit = self.unit(key).filter(|unit| unit.status != Status::Cancelled)?;
+        self.tables.result_seq(key, unit).is_some_and(|seq| seq <= cursor).then_some(unit)
     }
 }

@@ -86,4 +86,10 @@ row_kinds! {
     LedgerNote = 23,
     /// A signal that an added wait may return to the buffer.
     TakenSignal = 24,
+    /// The first signal that arrived in one millisecond.
+    Arrival = 25,
+    /// A result that is held behind older signals, or was.
+    HeldResult = 26,
+    /// The place of a held result in the order of release.
+    ReleaseQueue = 27,
 }

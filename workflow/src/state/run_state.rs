@@ -12,6 +12,7 @@ use crate::key::Key;
 use crate::state::difference::RowDifference;
 use crate::state::envelope::HasPayloads;
 use crate::state::function::{AddedStep, FunctionRow, ResultLink};
+use crate::state::result_order::HeldResult;
 use crate::state::row_kind::working::RowKind;
 use crate::state::rows::{ReadRows, RowChange};
 use crate::state::taken_signals::TakenSignal;
@@ -74,6 +75,12 @@ newer_tables! {
     SampledScope => sampled_scopes: Table<Key>,
     /// The signals that added waits have taken and may return, by wait.
     TakenSignal => taken_signals: Table<TakenSignal>,
+    /// The sequence number of the first signal of each millisecond, in a run that orders results.
+    Arrival => arrivals: Table<Seq>,
+    /// The results that are held or were, by step.
+    HeldResult => held_results: Table<HeldResult>,
+    /// The steps whose results are held, by `FUNCTION/POSITION/SEQ`.
+    ReleaseQueue => release_queue: Table<Key>,
 }
 
 impl HasPayloads for Seq {}
@@ -107,6 +114,7 @@ impl RunState {
     pub fn evolve(&mut self, recorded: &Recorded) {
         self.evolve_taken_signals(&recorded.event);
         self.base.apply(recorded);
+        self.evolve_result_order(recorded);
         self.evolve_functions(recorded);
         if matches!(&recorded.event, Event::WorkflowRedriven(event) if event.input.is_some()) {
             self.tables.corrections.insert(CORRECTED_INPUT.into(), recorded.seq);

@@ -86,11 +86,11 @@ impl NewerTables {
             let Some(signal) = awaited_signal(unit) else { continue };
             newest_waits.entry(signal).and_modify(|seq: &mut Seq| *seq = unit.since.max(*seq)).or_insert(unit.since);
         }
-        let is_followed = |unit: &Unit| {
+        let is_followed = |wait: &str, unit: &Unit| {
             let newest = awaited_signal(unit).and_then(|signal| newest_waits.get(signal));
-            unit.done.zip(newest).is_some_and(|(done, newest)| done < *newest)
+            self.result_seq(wait, unit).zip(newest).is_some_and(|(done, newest)| done < *newest)
         };
-        unused.retain(|signal| !state.unit(&signal.step).is_some_and(is_followed));
+        unused.retain(|signal| !state.unit(&signal.step).is_some_and(|unit| is_followed(&signal.step, unit)));
         unused
     }
 
@@ -99,8 +99,9 @@ impl NewerTables {
         let is_unkeyed = |wait: &str| self.compiled_step(wait).is_some_and(|it| it.spec.key.is_none());
         let taken = Vec::from_iter(self.taken_signals.under(top).filter(|(wait, _)| is_unkeyed(wait)));
         let last_action = if taken.is_empty() { None } else { self.last_action(state, top) };
-        let is_unused =
-            |wait: &str| state.unit(wait).is_some_and(|unit| unit.done.is_none_or(|it| Some(it) > last_action));
+        let is_unused = |wait: &str| {
+            state.unit(wait).is_some_and(|unit| self.result_seq(wait, unit).is_none_or(|it| Some(it) > last_action))
+        };
         let unused = taken.into_iter().filter(|(wait, _)| is_unused(wait));
         unused.map(|(wait, taken)| SignalReturned { step: wait.clone(), signal_seq: taken.seq }).collect()
     }

@@ -13,6 +13,7 @@ use crate::replay::replayer::replay_migrated;
 use crate::state::{RunStatus, Status};
 use crate::value::Payload;
 
+mod order;
 mod random;
 mod recovery;
 mod signals;

@@ -4,6 +4,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::backtest::backtest;
+use crate::command::release::ReleaseNext;
 use crate::command::run::Run;
 use crate::command::update_function::EntryDetails;
 use crate::command::{Command, DispatchTask, Fail, Pause, Resume, SendSignal, TimerDue};
@@ -14,7 +15,7 @@ use crate::state::Unit;
 use crate::state::function::awaited_signal;
 use crate::state::run_state::RunState;
 
-const SPECS: [&str; 14] = [
+const SPECS: [&str; 16] = [
     TASK,
     PAY,
     r#"{"kind":"inline"}"#,
@@ -23,6 +24,8 @@ const SPECS: [&str; 14] = [
     r#"{"kind":"await","target":"go"}"#,
     r#"{"kind":"await","target":"go","timeout_ms":5,"suspend":true}"#,
     r#"{"kind":"sleep","ms":5}"#,
+    r#"{"kind":"sleep_until","ms":3}"#,
+    r#"{"kind":"value"}"#,
     r#"{"kind":"publish"}"#,
     r#"{"kind":"value","digest":"skipped"}"#,
     r#"{"kind":"scope","deadline_ms":50}"#,
@@ -71,6 +74,10 @@ impl TestRun {
         let (facts, is_own) = (self.run.facts(0), |key: &str| is_added(key) && function_of(key) == Some(&*function));
         let scope = self.pick(choice, |key, _| is_own(key) && facts.role(key) == crate::decide::Role::Steps);
         let scope = scope.filter(|_| !choice.is_multiple_of(3)).unwrap_or(function.clone());
+        if (4..6).contains(&action) {
+            self.attempt(ReleaseNext { token });
+            return Some(());
+        }
         let entry = match action {
             0 => FunctionEntry::Cancel(self.pick(choice, |key, _| is_own(key))?),
             1 => FunctionEntry::Return(scope, json(&format!(r#"{{"done":{}}}"#, choice.is_multiple_of(2)))),
@@ -131,6 +138,21 @@ fn has_cause(state: &RunState) -> bool {
     state.units.unresolved().any(|(_, unit)| unit.status != Status::Open || awaited_signal(unit).is_some())
 }
 
+/// The added steps whose result is neither held nor in the list that the code reads, or is in both.
+fn misplaced_results(state: &RunState) -> Vec<&Key> {
+    let has_result = |key: &str, unit: &Unit| match unit.status {
+        Status::Failed => key::last_segment(key).iteration.is_none(),
+        status => matches!(status, Status::Succeeded | Status::Skipped),
+    };
+    let steps = state.units.iter().filter(|(key, _)| is_added(key));
+    let misplaced = steps.filter(|(key, unit)| {
+        let function = function_of(key).unwrap();
+        let listed = state.results_after(function, 0).map(|(step, _)| step).chain(state.tables.held_steps(function));
+        listed.filter(|step| step == key).count() != usize::from(has_result(key, unit))
+    });
+    misplaced.map(|(key, _)| key).collect()
+}
+
 /// The tasks that were scheduled, by their names in the document.
 fn calls(run: &TestRun) -> Vec<String> {
     let scheduled = run.history.iter().filter(|recorded| matches!(recorded.event, Event::StepScheduled(_)));
@@ -153,6 +175,7 @@ proptest! {
             prop_assert!(state.is_over() || state.head.paused || has_cause(state), "{}", run.lines());
         }
         let state = run.run.state();
+        prop_assert!(misplaced_results(state).is_empty(), "{:?} {}", misplaced_results(state), run.lines());
         let taken: usize = state.units.iter().map(|(_, unit)| unit.taken.len()).sum();
         let received = run.history.iter().filter(|it| matches!(it.event, Event::SignalReceived(_))).count();
         prop_assert_eq!(taken + state.signals.len(), received, "{}", run.lines());

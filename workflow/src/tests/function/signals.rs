@@ -9,7 +9,7 @@ const WAIT: &str = r#"{"kind":"await","target":"go"}"#;
 const SCOPE: &str = r#"{"kind":"scope"}"#;
 
 impl TestRun {
-    fn update_after(&mut self, seen: Seq, entry: FunctionEntry) -> &mut Self {
+    pub(super) fn update_after(&mut self, seen: Seq, entry: FunctionEntry) -> &mut Self {
         let details = EntryDetails { seen: Some(seen), label: None };
         self.handle(UpdateFunction { token: &self.token(), entry, details });
         replay_migrated(self.run.definition(), &[], "x", &self.history).unwrap();
@@ -20,7 +20,7 @@ impl TestRun {
         self.update_after(0, adding(step, WAIT, "null"))
     }
 
-    fn buffer(&self) -> Vec<&str> {
+    pub(super) fn buffer(&self) -> Vec<&str> {
         self.run.state().signals.iter().map(|(_, signal)| signal.payload.as_str()).collect()
     }
 

@@ -1,0 +1,124 @@
+//! Gives a function's code its results in the order of their positions; see `state/result_order.rs`.
+
+use crate::command::run::Run;
+use crate::command::update_function::FunctionEntry;
+use crate::command::{Command, CommandContext, Refusal, Token};
+use crate::event::working::{ResultReleased, StepAdded};
+use crate::function::function_of;
+use crate::function::spec::{AddedKind, StepSpec};
+use crate::key::{self, Key};
+use crate::state::Status;
+use crate::state::result_order::Position;
+use crate::state::run_state::RunState;
+
+/// Releases the earliest held result. Send it only when the code has reacted to all others, and is blocked.
+#[derive(Debug)]
+pub struct ReleaseNext<'a> {
+    /// The token of the activation.
+    pub token: &'a Token,
+}
+
+impl Command for ReleaseNext<'_> {
+    type Answer = ();
+
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        let (run, _) = context.run_and_facts();
+        let (activation, _) = run.activation_of(self.token).ok_or(Refusal::NotInFlight)?;
+        if run.state().head.paused {
+            return Err(Refusal::NotReady);
+        }
+        next_releases(run.state(), key::parent(activation)).into_iter().for_each(|event| context.emit(event));
+        Ok(())
+    }
+}
+
+/// Releases the result of an inline step, with whose output the code has already continued.
+#[derive(Debug)]
+pub struct ReleaseInline<'a> {
+    /// The step.
+    pub step: &'a Key,
+}
+
+impl Command for ReleaseInline<'_> {
+    type Answer = ();
+
+    fn decide(self, context: &mut CommandContext<'_>) -> Result<(), Refusal> {
+        if context.state().is_held(self.step) {
+            context.emit(ResultReleased { step: self.step.clone() });
+        }
+        Ok(())
+    }
+}
+
+/// The held results up to the first one that runs code. That of a race's direct step does not.
+pub(super) fn next_releases(state: &RunState, function: &str) -> Vec<ResultReleased> {
+    let mut releases = Vec::new();
+    for step in state.tables.held_steps(function) {
+        releases.push(ResultReleased { step: step.clone() });
+        if state.tables.added_kind(key::parent(step)) != Some(AddedKind::Race) {
+            break;
+        }
+    }
+    releases
+}
+
+impl Run {
+    /// Chooses the entries to apply before `entry`, among the `later` ones of the same update.
+    ///
+    /// A wait takes a buffered signal as soon as it is added, and then wins its race. So the steps that were ready
+    /// earlier go first. Their own turn then has no effect.
+    #[must_use]
+    pub fn ready_before<T>(
+        &self,
+        entry: &FunctionEntry,
+        later: impl Iterator<Item = T>,
+        entry_of: impl Fn(&T) -> Option<&FunctionEntry>,
+    ) -> Vec<T> {
+        let state = self.state();
+        let is_ordered = state.head.unconsumed_signals > 0 && state.tables.orders_results();
+        let Some(own) = new_step(state, entry).filter(|_| is_ordered) else { return Vec::new() };
+        let scope = key::parent(&own.step);
+        let is_race = state.tables.added_kind(scope) == Some(AddedKind::Race);
+        let Some(own_spec) = waiting_spec(own) else { return Vec::new() };
+        // Outside a race, a timer only has to be held before the wait empties the buffer.
+        let competes = |other: &&StepAdded| {
+            is_race && key::parent(&other.step) == scope
+                || own_spec.kind == AddedKind::Await && other.spec.as_str().contains("sleep_until")
+        };
+        let mut own_position = None;
+        let mut earlier = Vec::new();
+        for item in later {
+            let other = entry_of(&item).and_then(|entry| new_step(state, entry)).filter(competes);
+            let Some(spec) = other.and_then(waiting_spec) else { continue };
+            let Some(limit) = *own_position.get_or_insert_with(|| ready_at(state, &own_spec)) else { break };
+            earlier.extend(ready_at(state, &spec).filter(|position| *position < limit).map(|it| (it, item)));
+        }
+        earlier.sort_by_key(|(position, _)| *position);
+        earlier.into_iter().map(|(_, item)| item).collect()
+    }
+}
+
+/// The step that an entry would add now.
+fn new_step<'e>(state: &RunState, entry: &'e FunctionEntry) -> Option<&'e StepAdded> {
+    let FunctionEntry::Add(added) = entry else { return None };
+    let scope = key::parent(&added.step);
+    let is_open = function_of(&added.step) == Some(scope)
+        || state.unit(scope).is_some_and(|unit| unit.status == Status::Open) && state.closing(scope).is_none();
+    (is_open && state.tables.added_step(&added.step).is_none()).then_some(added)
+}
+
+/// The spec of a wait without a key, or of a `sleep_until`.
+fn waiting_spec(added: &StepAdded) -> Option<StepSpec> {
+    let spec: StepSpec = serde_json::from_str(added.spec.as_str()).ok()?;
+    (spec.kind == AddedKind::SleepUntil || spec.kind == AddedKind::Await && spec.key.is_none()).then_some(spec)
+}
+
+/// The position of the signal that a wait would take, or of the time of a `sleep_until`.
+fn ready_at(state: &RunState, spec: &StepSpec) -> Option<Position> {
+    if spec.kind == AddedKind::Await {
+        let mut buffered = state.signals.iter();
+        return buffered.find(|(_, signal)| signal.signal == spec.target).map(|(seq, _)| Position::at(*seq));
+    }
+    // Without a later signal, a timer is either not due or follows all signals.
+    Some(state.tables.position_of_timer(spec).unwrap_or(Position::at(state.head.seq + 1)))
+}

@@ -1,0 +1,210 @@
+//! The order in which a function's code gets its results (L17).
+//!
+//! A signal has a result only once the code waits for it, so code that is behind would get later results first.
+//! Therefore results are *held* while the buffer has a signal. Whenever the code is blocked, it has added all waits that
+//! could take an older signal, and the held result with the earliest *position* is released.
+//!
+//! ```text
+//! arrivals     vote 1   vote 2   timer
+//! results      wait 1            timer (held)   wait 2 (held)
+//! the code     wait 1                                           wait 2   timer
+//! ```
+
+use serde::{Deserialize, Serialize};
+
+use crate::event::working::{Event, Recorded};
+use crate::event::{CloseReason, Seq};
+use crate::function::spec::{AddedKind, StepSpec};
+use crate::function::{STEP_CANCELLED, activation_key, function_of, is_added};
+use crate::key::Key;
+use crate::state::envelope::HasPayloads;
+use crate::state::run_state::{NewerTables, RunState};
+use crate::state::{Execution, Status, Unit};
+
+/// The key of the first row of `arrivals`. Only a run that has it holds results.
+const ORDERED_SINCE: &str = "";
+
+/// A place in the history. Even values are events, and odd ones lie between two events.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(crate) struct Position(u64);
+
+impl Position {
+    pub(crate) fn at(seq: Seq) -> Self {
+        Self(2 * seq)
+    }
+
+    fn before(seq: Seq) -> Self {
+        Self(2 * seq - 1)
+    }
+}
+
+/// A result that is held, or was.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HeldResult {
+    position: Position,
+    /// Sequence number of the result. `None` between a wait's `SignalConsumed` and its result.
+    done: Option<Seq>,
+    /// Sequence number of its `ResultReleased`.
+    release: Option<Seq>,
+}
+
+impl HasPayloads for HeldResult {}
+
+fn queue_key(function: &str, position: Position, done: Seq) -> Key {
+    format!("{function}/{:020}/{done:020}", position.0).into()
+}
+
+fn arrival_key(at_ms: u64) -> Key {
+    format!("{at_ms:020}").into()
+}
+
+impl NewerTables {
+    /// False for a run under older rules than 3, and for one whose functions await no signal.
+    pub(crate) fn orders_results(&self) -> bool {
+        self.arrivals.contains(ORDERED_SINCE)
+    }
+
+    /// The sequence number under which the code gets the result of a step. `None` if it has none, or that is held.
+    #[must_use]
+    pub fn result_seq(&self, step: &str, unit: &Unit) -> Option<Seq> {
+        self.held_row(step, unit).map_or(unit.done, |row| row.release)
+    }
+
+    /// A cancel or a redrive may have taken back the result of a row.
+    fn held_row(&self, step: &str, unit: &Unit) -> Option<&HeldResult> {
+        let done = unit.done.filter(|_| self.orders_results())?;
+        self.held_results.get(step).filter(|row| row.done == Some(done))
+    }
+
+    /// The steps whose results are held, in the order of their release.
+    pub fn held_steps(&self, function: &str) -> impl Iterator<Item = &Key> + use<'_> {
+        let queue = self.orders_results().then(|| self.release_queue.with_prefix(format!("{function}/")));
+        queue.into_iter().flatten().map(|(_, step)| step)
+    }
+
+    /// True if a new result of the function could overtake a signal or another result.
+    pub(crate) fn holds_results(&self, state: &Execution, function: &str) -> bool {
+        state.head.unconsumed_signals > 0 && self.orders_results() || self.held_steps(function).next().is_some()
+    }
+
+    /// The position of the time of a `sleep_until`, if a signal has arrived since.
+    pub(crate) fn position_of_timer(&self, spec: &StepSpec) -> Option<Position> {
+        let next = self.arrivals.key_after("", &arrival_key(spec.ms?))?;
+        self.arrivals.get(&next).copied().map(Position::before)
+    }
+}
+
+impl RunState {
+    /// True if the result of this step is held.
+    #[must_use]
+    pub fn is_held(&self, step: &str) -> bool {
+        self.held_position(step).is_some()
+    }
+
+    fn held_position(&self, step: &str) -> Option<Position> {
+        let row = self.tables.held_row(step, self.unit(step)?)?;
+        row.release.is_none().then_some(row.position)
+    }
+
+    /// Applies an event, after it was applied to the units.
+    pub(super) fn evolve_result_order(&mut self, recorded: &Recorded) {
+        match &recorded.event {
+            Event::StepScheduled(event) if event.orders_results == Some(true) => {
+                self.tables.arrivals.insert(ORDERED_SINCE.into(), recorded.seq);
+            }
+            Event::SignalReceived(_) if self.tables.orders_results() => {
+                self.tables.arrivals.entry(&arrival_key(recorded.timestamp_ms), || recorded.seq);
+            }
+            Event::SignalConsumed(event) if is_added(&event.step) => {
+                if function_of(&event.step).is_some_and(|function| self.tables.holds_results(self, function)) {
+                    let row = HeldResult { position: Position::at(event.signal_seq), done: None, release: None };
+                    self.tables.held_results.insert(event.step.clone(), row);
+                }
+            }
+            Event::ResultReleased(event) => self.release(&event.step, recorded.seq),
+            Event::WorkflowRedriven(_) if self.tables.orders_results() => {
+                let queued = Vec::from_iter(self.tables.release_queue.iter().map(|(_, step)| step.clone()));
+                queued.iter().for_each(|step| self.dequeue_if_taken_back(step));
+            }
+            event => event.step().into_iter().for_each(|step| self.dequeue_if_taken_back(step)),
+        }
+    }
+
+    /// Holds the new result of a step, if it must wait for its turn.
+    pub(super) fn hold(&mut self, step: &Key, seq: Seq) -> bool {
+        let Some(function) = function_of(step).filter(|function| self.tables.holds_results(self, function)) else {
+            return false;
+        };
+        let Some(position) = self.position(step, seq).filter(|_| !self.is_parked_without_news(function)) else {
+            return false;
+        };
+        self.tables.held_results.insert(step.clone(), HeldResult { position, done: Some(seq), release: None });
+        self.tables.release_queue.insert(queue_key(function, position, seq), step.clone());
+        true
+    }
+
+    fn release(&mut self, step: &Key, seq: Seq) {
+        self.dequeue(step);
+        if let Some(row) = self.tables.held_results.get_mut(step) {
+            row.release = Some(seq);
+            self.link_result(step, seq);
+        }
+    }
+
+    fn dequeue_if_taken_back(&mut self, step: &Key) {
+        let row = (is_added(step) && self.tables.orders_results()).then(|| self.tables.held_results.get(step));
+        let Some(done) = row.flatten().and_then(|row| row.done) else { return };
+        if self.unit(step).is_none_or(|unit| unit.done != Some(done)) {
+            self.dequeue(step);
+            self.tables.held_results.remove(step);
+        }
+    }
+
+    fn dequeue(&mut self, step: &Key) {
+        if let (Some(function), Some(&HeldResult { position, done: Some(done), .. })) =
+            (function_of(step), self.tables.held_results.get(step))
+        {
+            self.tables.release_queue.remove(&queue_key(function, position, done));
+        }
+    }
+
+    /// Such code is blocked, so its next result can overtake nothing.
+    fn is_parked_without_news(&self, function: &str) -> bool {
+        let Some(row) = self.tables.functions.get(function) else { return false };
+        let activation = self.unit(&activation_key(function, row.activation));
+        activation.is_some_and(|unit| unit.status == Status::Succeeded && unit.done > Some(row.last_result))
+            && self.tables.held_steps(function).next().is_none()
+    }
+
+    /// The position of the result at `seq`. `None` if it only confirms an entry, and so takes no time.
+    fn position(&self, step: &str, seq: Seq) -> Option<Position> {
+        let spec = &self.tables.compiled_step(step)?.spec;
+        let own = Position::at(seq);
+        let is_cancelled = self.unit(step)?.error.as_ref().is_some_and(|error| error.code == STEP_CANCELLED);
+        let has_expired = self.closing(step).is_some_and(|closing| closing.reason == CloseReason::DeadlineFailed);
+        if spec.kind.is_effect() || has_expired || self.undo_lists.contains(step) {
+            return Some(own);
+        }
+        match spec.kind {
+            _ if is_cancelled => None,
+            AddedKind::Await => {
+                let consumed = self.tables.held_results.get(step).filter(|row| row.done.is_none());
+                Some(consumed.map_or(own, |row| row.position))
+            }
+            AddedKind::SleepUntil => Some(self.tables.position_of_timer(spec).unwrap_or(own)),
+            // A clock reading follows all that has happened before the time that it shows.
+            AddedKind::Value if !spec.is_skipped() => Some(own),
+            AddedKind::Sleep | AddedKind::Task | AddedKind::Inline | AddedKind::Workflow | AddedKind::Signal => {
+                Some(own)
+            }
+            AddedKind::Race => self.tables.added_to(step).filter_map(|inner| self.held_position(&inner)).max(),
+            AddedKind::Value
+            | AddedKind::Publish
+            | AddedKind::Attributes
+            | AddedKind::Reply
+            | AddedKind::ContinueAsNew
+            | AddedKind::Scope
+            | AddedKind::Repeat => None,
+        }
+    }
+}

@@ -1,0 +1,171 @@
+//! Code that is behind gets signals and other results in the order of the history.
+
+use super::*;
+use crate::command::TimerDue;
+use crate::command::release::ReleaseNext;
+use crate::ledger::LedgerFold;
+
+const VOTE: &str = r#"{"kind":"await","target":"go"}"#;
+const CLOSE: &str = r#"{"kind":"await","target":"close"}"#;
+const PUBLISH: &str = r#"{"kind":"publish"}"#;
+const RACE: &str = r#"{"kind":"race"}"#;
+
+fn with_two_signals() -> TestRun {
+    let mut run = started(&edited(&edited(MAIN, "{go: {}}", "{go: {}, close: {}}"), "[go]", "[go, close]"));
+    run.dispatch("main.@1");
+    run
+}
+
+impl TestRun {
+    /// Applies the steps of one update as a node does. The code is then blocked.
+    fn request(&mut self, steps: &[(&str, &str)]) -> &mut Self {
+        let seen = self.run.state().newest_cursor("main");
+        let entries = Vec::from_iter(steps.iter().map(|(step, spec)| adding(&format!("main.{step}"), spec, "null")));
+        for (index, entry) in entries.iter().enumerate() {
+            let earlier = self.run.ready_before(entry, entries[index + 1..].iter(), |entry| Some(*entry));
+            for entry in earlier.into_iter().chain([entry]) {
+                self.update_after(seen, entry.clone());
+            }
+        }
+        if self.run.state().newest_cursor("main") == seen {
+            self.handle(ReleaseNext { token: &self.token() });
+        }
+        self
+    }
+
+    /// The steps whose results the code has got, in that order.
+    fn received(&self) -> Vec<&str> {
+        self.run.state().results_after("main", 0).map(|(step, _)| &step["main.".len()..]).collect()
+    }
+
+    fn after_ms(&mut self, ms: u64) -> &mut Self {
+        self.now_ms += ms;
+        self
+    }
+
+    fn result_of(&self, step: &str) -> &str {
+        self.run.state().unit(step).unwrap().output.as_ref().unwrap().as_str()
+    }
+}
+
+fn until(at_ms: u64) -> String {
+    format!(r#"{{"kind":"sleep_until","ms":{at_ms}}}"#)
+}
+
+#[test]
+fn listener_gets_its_signals_before_a_later_timer_and_task() {
+    let mut run = activated();
+    run.request(&[("vote@1", VOTE), ("end@1", r#"{"kind":"sleep","ms":5}"#), ("count@1", TASK)]);
+    run.signal("go", "1").signal("go", "2").after_ms(5).handle(TimerDue { timer: "main.end@1" });
+    run.signal("go", "3").succeed("main.count@1", "0");
+    run.request(&[("show@1", PUBLISH)]).request(&[("vote@2", VOTE)]).request(&[("vote@3", VOTE)]);
+    assert_eq!(run.received(), ["vote@1", "show@1", "vote@2", "end@1"]);
+    assert_eq!(run.request(&[]).request(&[]).received()[4..], ["vote@3", "count@1"]);
+}
+
+#[test]
+fn signal_of_another_name_does_not_overtake() {
+    let mut run = with_two_signals();
+    run.signal("go", "1").signal("go", "2").signal("close", "3");
+    run.request(&[("close@1", CLOSE), ("vote@1", VOTE)]).request(&[("vote@2", VOTE)]).request(&[("vote@3", VOTE)]);
+    assert_eq!(run.received(), ["vote@1", "vote@2", "close@1"]);
+}
+
+#[test]
+fn oldest_buffered_signal_wins_a_race() {
+    let mut run = with_two_signals();
+    run.signal("go", "1").signal("close", "2");
+    run.request(&[("r@1", RACE), ("r@1.close@1", CLOSE), ("r@1.vote@1", VOTE)]);
+    assert_eq!(run.received(), ["r@1.vote@1", "r@1"]);
+    assert_eq!(run.buffer(), ["2"]);
+}
+
+#[test]
+fn overdue_timer_wins_a_race_only_against_later_signals() {
+    let mut run = activated();
+    let deadline = &until(run.now_ms + 5);
+    run.after_ms(5).signal("go", "1").after_ms(1).signal("go", "2");
+    run.request(&[("r@1", RACE), ("r@1.end@1", deadline), ("r@1.bid@1", VOTE)]);
+    run.request(&[("r@2", RACE), ("r@2.bid@1", VOTE), ("r@2.end@1", deadline)]);
+    assert_eq!(run.result_of("main.r@1"), r#"{"value":1,"winner":"bid"}"#);
+    assert_eq!(run.result_of("main.r@2"), r#"{"value":null,"winner":"end"}"#);
+}
+
+#[test]
+fn overdue_timer_precedes_a_later_signal_outside_a_race() {
+    let mut run = activated();
+    let deadline = &until(run.now_ms + 5);
+    run.after_ms(6).signal("go", "1").request(&[("bid@1", VOTE), ("end@1", deadline)]).request(&[]);
+    assert_eq!(run.received(), ["end@1", "bid@1"]);
+}
+
+#[test]
+fn clock_reading_follows_the_signals_before_it() {
+    let mut run = activated();
+    run.signal("go", "1").signal("go", "2").request(&[("now@1", r#"{"kind":"value"}"#), ("vote@1", VOTE)]);
+    assert_eq!(run.request(&[("vote@2", VOTE)]).request(&[]).received(), ["vote@1", "vote@2", "now@1"]);
+}
+
+#[test]
+fn journal_shows_a_held_result_as_open() {
+    let mut run = activated();
+    run.request(&[("a@1", TASK)]).signal("go", "1").succeed("main.a@1", "0");
+    let has_result = |run: &TestRun| {
+        let state = run.run.state();
+        state.journal("main", state.newest_cursor("main"), "", false).any(|step| step.result.is_some())
+    };
+    assert!(!has_result(&run));
+    assert!(has_result(run.request(&[])));
+}
+
+#[test]
+fn end_of_a_function_returns_the_signal_of_a_held_result() {
+    let mut run = with_two_signals();
+    run.signal("go", "1").signal("close", "2").request(&[("close@1", CLOSE), ("vote@1", VOTE)]);
+    let seen = run.run.state().newest_cursor("main");
+    assert_eq!(run.update_after(seen, FunctionEntry::Return("main".into(), json("1"))).buffer(), ["2"]);
+}
+
+#[test]
+fn parking_leaves_no_result_held() {
+    let mut run = activated();
+    run.request(&[("a@1", TASK), ("b@1", TASK), ("c@1", TASK)]).signal("go", "1").succeed("main.a@1", "0");
+    assert!(run.update(FunctionEntry::Park(0)).scheduled().contains(&"main.@1"));
+    run.dispatch("main.@1");
+    let cursor = run.run.state().newest_cursor("main");
+    run.update(FunctionEntry::Park(cursor)).succeed("main.b@1", "0").succeed("main.c@1", "0");
+    assert_eq!(run.received(), ["a@1", "b@1"]);
+    assert_eq!(run.scheduled(), ["main.@2"]);
+}
+
+#[test]
+fn redrive_retries_a_failure_that_was_held_behind_other_steps() {
+    let mut run = activated();
+    run.request(&[("vote@1", VOTE), ("pay@1", TASK)]).signal("go", "1").signal("go", "2").fail("main.pay@1", "DOWN");
+    run.request(&[("vote@2", VOTE)]).request(&[("vote@3", VOTE)]);
+    run.update(FunctionEntry::Rethrow("main".into(), "main.pay@1".into())).redrive(RedriveAction::Retry);
+    assert_eq!(run.scheduled(), ["main.@1", "main.pay@1"]);
+}
+
+#[test]
+fn rerun_keeps_the_order_in_which_the_code_got_its_results() {
+    let mut origin = activated();
+    origin.request(&[("vote@1", VOTE), ("count@1", TASK)]).signal("go", "1").signal("go", "2");
+    origin.succeed("main.count@1", "0").request(&[("vote@2", VOTE)]).request(&[]).request(&[("pay@1", TASK)]);
+    origin.fail("main.pay@1", "DOWN").update(FunctionEntry::Rethrow("main".into(), "main.pay@1".into()));
+    assert_eq!(origin.rerun(MAIN, "pay").unwrap().received(), ["vote@1", "vote@2", "count@1"]);
+}
+
+#[test]
+fn backlog_of_a_listener_is_an_open_item_but_a_repeated_signal_is_not() {
+    for (waits_again, items) in [(true, 2), (false, 0)] {
+        let mut run = activated();
+        run.request(&[("vote@1", VOTE)]).signal("go", "1").signal("go", "2").signal("go", "3");
+        let seen = run.run.state().newest_cursor("main");
+        if waits_again {
+            run.request(&[("vote@2", VOTE)]);
+        }
+        run.update_after(seen, FunctionEntry::Return("main".into(), json("1")));
+        assert_eq!(LedgerFold::of(&run.history).finish(&[], None, &|_| false).open_items().count(), items);
+    }
+}
