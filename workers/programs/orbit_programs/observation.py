@@ -70,22 +70,28 @@ def has_stopped(event: Event) -> bool:
 
 
 def _forgotten_flags(events: Sequence[Event]) -> Iterator[int]:
+    """The signals that have set a flag after its read, and stay consumed.
+
+    One that a step follows stays consumed by design. So do all after it, because no trial can have them arrive in time.
+    """
     flags: dict[str, int] = {}
+    must_return = False
     for event in events:
         name = name_of(event)
-        is_flag = re.fullmatch(r"flag\d+", name)
         is_passive = not name or name.startswith(("flag", "continue_as_new")) or name == event["step"]
         if event["type"] == "WorkflowCreated":
-            yield from flags.values()
+            yield from flags.values() if must_return else ()
             flags.clear()
-        elif event["type"] == "StepSucceeded" and is_flag:
+            must_return = False
+        elif event["type"] == "StepSucceeded" and name.startswith("flag_check"):
+            flags.clear()
+            must_return = True
+        elif event["type"] == "StepSucceeded" and re.fullmatch(r"flag\d+", name):
             flags[event["step"]] = event["output"]
         elif event["type"] == "SignalReturned":
             flags.pop(event["step"], None)
-        elif event["type"] in ("StepAdded", "StepSucceeded") and not is_passive:
-            flags.clear()
-        if event["type"] == "StepAdded" and name.startswith("flag_period"):
-            flags.clear()
+        elif event["type"] in ("StepAdded", "StepSucceeded") and not is_passive and flags:
+            must_return = False
 
 
 def _recounted_signals(runs: Sequence[Run]) -> Iterator[int]:

@@ -47,9 +47,19 @@ def test_step_follows_a_held_signal_only_after_its_release():
 
 
 def test_flag_that_is_released_after_its_read_must_reach_the_next_run():
-    held = (*START, *taken("main.flag1@1"), "StepAdded main.flag_period1@1")
+    held = (*START, *taken("main.flag1@1"), "StepSucceeded main.flag_check1@1")
     assert read(*held, "WorkflowCreated run=2").forgotten_flags == []
     assert read(*held, "ResultReleased main.flag1@1", "WorkflowCreated run=2").forgotten_flags == [1000]
+
+
+def test_flag_stays_consumed_behind_a_late_one_that_a_step_has_followed():
+    def forgotten(*lines):
+        last = ("SignalConsumed main.flag1@2 signal_seq=4", "StepSucceeded main.flag1@2  output=1001")
+        start = (*START, "SignalReceived left", "StepSucceeded main.flag_check1@1")
+        return read(*start, *lines, "StepAdded main.flag1@2", *last, "WorkflowCreated run=2").forgotten_flags
+
+    assert forgotten("StepAdded main.step2@1", *taken("main.flag1@1")) == [1000, 1001]
+    assert forgotten(*taken("main.flag1@1"), "StepAdded main.step2@1") == []
 
 
 def test_tally_has_counted_only_the_signals_that_arrived_in_its_period():
