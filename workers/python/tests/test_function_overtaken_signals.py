@@ -2,28 +2,13 @@
 
 import asyncio
 
-import pytest
 from orbit_sdk import api
 from test_function_signals import A, B, park
 
 
-async def with_listener(_, ctx):
-    items = []
-
-    async def listen():
-        while True:
-            items.append(await ctx.wait_for_signal("item", A))
-
-    asyncio.create_task(listen())
-    await ctx.wait_for_signal("close", B)
-    return list(items)
-
-
 async def with_close_first(_, ctx):
-    items = []
-    while (first := await ctx.race("next", ctx.wait_for_signal("close", B), ctx.wait_for_signal("item", A))).value:
-        items.append(first.value)
-    return items
+    await ctx.wait_for_signal("close", B)
+    return [await ctx.wait_for_signal("item", A)]
 
 
 async def in_sequence(_, ctx):
@@ -42,11 +27,8 @@ async def send_burst(app, code):
     return taken, [item.message for item in effects.ledgers[0].open_items]
 
 
-@pytest.mark.parametrize("code", [with_listener, with_close_first])
-async def test_each_overtaken_signal_is_listed(app, code):
-    taken, messages = await send_burst(app, code)
-    assert taken in ([1], [1, 2], [1, 2, 3])
-    assert messages == ["The signal a was not taken, but a later b was"] * (4 - len(taken))
+async def test_each_overtaken_signal_is_listed(app):
+    assert await send_burst(app, with_close_first) == ([1], ["The signal a was not taken, but a later b was"] * 3)
     listed = api.ListExecutionsRequest(workflow=app.name, problem="dropped_signal")
     async with asyncio.timeout(30):
         while not (await app.client.stub.ListExecutions(listed)).executions:

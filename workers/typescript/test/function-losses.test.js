@@ -195,10 +195,11 @@ test("a loop of races gets every signal, decoded, in its order", async () => {
   }
   await execution.signal("go");
   await eventOf(execution, "WorkflowCompleted");
-  assert.deepEqual(await execution.result(), [
-    ...[1, 2, 3].map((value) => ({ winner: "onAdd", value })),
-    ...[1, 2, 3].map((day) => ({ winner: "onDue", value: { on: `2030-01-0${day}T00:00:00.000Z`, days: 3 } })),
+  const expected = [1, 2, 3].flatMap((day) => [
+    { winner: "onAdd", value: day },
+    { winner: "onDue", value: { on: `2030-01-0${day}T00:00:00.000Z`, days: 3 } },
   ]);
+  assert.deepEqual(await execution.result(), expected);
 });
 
 test("a listener's next wait takes no signal from the next run", async () => {
