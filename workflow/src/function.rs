@@ -57,6 +57,9 @@ pub(crate) fn is_discard(event: &Event) -> bool {
 
 /// True if one entry can write both events, with no decision between them.
 pub(crate) fn continues_entry(event: &Event, next: &Event) -> bool {
+    if matches!(event, Event::ResultReleased(_)) {
+        return matches!(next, Event::StepAttemptUncertain(restart) if is_activation(&restart.step));
+    }
     is_discard(event)
         && match next {
             Event::StepAdded(_) => true,

@@ -50,16 +50,24 @@ impl Command for ReleaseInline<'_> {
     }
 }
 
-/// The held results up to the first one that runs code. That of a race's direct step does not.
+/// The held results up to the first one that runs code. That of the winner of a finished race does not.
 pub(super) fn next_releases(state: &RunState, function: &str) -> Vec<ResultReleased> {
     let mut releases = Vec::new();
     for step in state.tables.held_steps(function) {
         releases.push(ResultReleased { step: step.clone() });
-        if state.tables.added_kind(key::parent(step)) != Some(AddedKind::Race) {
+        let scope = key::parent(step);
+        if state.tables.added_kind(scope) != Some(AddedKind::Race) || !state.is_held(scope) {
             break;
         }
     }
     releases
+}
+
+/// The held results of the block whose end has kept `step` from being added. Only they tell the code about that.
+pub(super) fn releases_of_ended_block(state: &RunState, step: &str) -> Vec<ResultReleased> {
+    let Some((function, block)) = function_of(step).zip(state.outermost_closing(step)) else { return Vec::new() };
+    let inside = state.tables.held_steps(function).filter(|held| key::chain(held).any(|at| at == block));
+    inside.map(|held| ResultReleased { step: held.clone() }).collect()
 }
 
 impl Run {

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value as Json};
 
-use crate::command::release::next_releases;
+use crate::command::release::{next_releases, releases_of_ended_block};
 use crate::command::run::Run;
 use crate::command::{Command, CommandContext, Complete, Refusal, Token};
 use crate::decide::facts::Facts;
@@ -117,6 +117,9 @@ impl Command for UpdateFunction<'_> {
             (FunctionEntry::Park(cursor), _) if update.is_newest(*cursor) => {
                 next_releases(run.state(), update.function).into_iter().map(Event::from).collect()
             }
+            (FunctionEntry::Add(added), Ok(None)) if facts.tables.added_step(&added.step).is_none() => {
+                releases_of_ended_block(run.state(), &added.step).into_iter().map(Event::from).collect()
+            }
             (FunctionEntry::Return(scope, _), Ok(Some(_))) => update.discard_unseen_in(scope),
             (_, Ok(Some(Event::StepAdded(added)))) if is_continuation(added) => {
                 update.discard_unseen_in(update.function)
@@ -192,7 +195,7 @@ impl<'a> Update<'a> {
     }
 
     fn unseen(&self, step: &str) -> Option<&'a Unit> {
-        let seen = self.details.seen?;
+        let seen = self.details.seen.unwrap_or(Seq::MAX);
         let unit = self.facts.unit(step).filter(|unit| unit.status == Status::Succeeded)?;
         self.facts.tables.result_seq(step, unit).is_none_or(|seq| seq > seen).then_some(unit)
     }

@@ -70,9 +70,7 @@ impl Walk<'_> {
         if self.state.progress(path).is_none_or(|progress| progress.resolved == 0) {
             return Ok(());
         }
-        let steps = self.tables.added_to(path).filter_map(|key| Some((self.unit(&key)?, key)));
-        let first = steps.filter(|(unit, _)| unit.is_resolved()).min_by_key(|(unit, _)| unit.done);
-        let Some((unit, key)) = first else { return Ok(()) };
+        let Some((unit, key)) = self.tables.winner(self.state, path) else { return Ok(()) };
         let Some(value) = unit.output.as_ref().filter(|_| matches!(unit.status, Status::Succeeded | Status::Skipped))
         else {
             return next(closing_unsuccessfully(path, CloseReason::Failed, unit.error.clone()));

@@ -160,7 +160,6 @@ impl WorkQueue {
                 self.add(facts, Node::Root);
                 self.add_around(facts, &e.step);
             }
-            Event::ResultReleased(_) => {}
             Event::CompensationFailed(e) => self.add_undo(facts, &e.step),
             Event::HandlerStarted(e) => self.add_block(facts, &e.step),
             Event::HandlerFinished(_) => {

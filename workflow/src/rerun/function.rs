@@ -57,7 +57,8 @@ pub(super) fn find_added<'a>(
 
 /// True if the scope around a step has returned, or its race was decided, before the step had a result.
 fn has_lost(origin: &RunState, step: &str) -> bool {
-    let (scope, done) = (key::parent(step), origin.unit(step).and_then(|unit| unit.done));
+    let scope = key::parent(step);
+    let done = origin.unit(step).and_then(|unit| origin.tables.effective_seq(step, unit));
     let is_race = origin.tables.added_kind(scope) == Some(AddedKind::Race);
     let closing = origin.closing(scope).filter(|closing| done.is_none_or(|done| closing.seq < done));
     closing.is_some_and(|it| it.reason == CloseReason::Done || is_race && it.reason == CloseReason::Failed)

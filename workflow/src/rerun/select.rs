@@ -215,9 +215,10 @@ impl<'a> Selection<'a> {
     fn is_abandoned(&self, node: &Node<'a>) -> bool {
         let path = key::enclosing(&node.key).unwrap_or(ROOT);
         let mut closings = [path, key::unit_of(path)].into_iter().filter_map(|at| self.origin.closing(at));
+        let done = self.origin.tables.effective_seq(&node.key, node.unit);
         node.unit.status == Status::Cancelled
             || super::function::abandoned_earlier(self.origin, &node.key).is_some()
-            || node.unit.done.is_none_or(|done| closings.any(|closing| closing.seq < done))
+            || done.is_none_or(|done| closings.any(|closing| closing.seq < done))
     }
 
     /// The elements of a `for`, the iterations of a `repeat` or the steps of a block, in order.

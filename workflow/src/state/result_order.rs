@@ -16,7 +16,7 @@ use crate::event::working::{Event, Recorded};
 use crate::event::{CloseReason, Seq};
 use crate::function::spec::{AddedKind, StepSpec};
 use crate::function::{STEP_CANCELLED, activation_key, function_of, is_added};
-use crate::key::Key;
+use crate::key::{self, Key};
 use crate::state::envelope::HasPayloads;
 use crate::state::run_state::{NewerTables, RunState};
 use crate::state::{Execution, Status, Unit};
@@ -46,6 +46,14 @@ pub struct HeldResult {
     done: Option<Seq>,
     /// Sequence number of its `ResultReleased`.
     release: Option<Seq>,
+    /// True for a timer that ends its race only at its release.
+    is_deferred: bool,
+}
+
+impl HeldResult {
+    fn new(position: Position) -> Self {
+        Self { position, done: None, release: None, is_deferred: false }
+    }
 }
 
 impl HasPayloads for HeldResult {}
@@ -68,6 +76,23 @@ impl NewerTables {
     #[must_use]
     pub fn result_seq(&self, step: &str, unit: &Unit) -> Option<Seq> {
         self.held_row(step, unit).map_or(unit.done, |row| row.release)
+    }
+
+    /// The sequence number from which a result counts in its race.
+    pub(crate) fn effective_seq(&self, step: &str, unit: &Unit) -> Option<Seq> {
+        self.held_row(step, unit).filter(|row| row.is_deferred).map_or(unit.done, |row| row.release)
+    }
+
+    /// The direct step of a race whose result counts first.
+    pub(crate) fn winner<'a>(&self, state: &'a Execution, race: &str) -> Option<(&'a Unit, Key)> {
+        let steps = self.added_to(race).filter_map(|key| Some((state.unit(&key).filter(|it| it.is_resolved())?, key)));
+        let results = steps.filter_map(|(unit, key)| Some((self.effective_seq(&key, unit)?, (unit, key))));
+        results.min_by_key(|(seq, _)| *seq).map(|(_, winner)| winner)
+    }
+
+    /// True if the code cannot have seen this result.
+    pub(crate) fn is_held(&self, step: &str, unit: &Unit) -> bool {
+        self.held_row(step, unit).is_some_and(|row| row.release.is_none())
     }
 
     /// A cancel or a redrive may have taken back the result of a row.
@@ -117,11 +142,17 @@ impl RunState {
             }
             Event::SignalConsumed(event) if is_added(&event.step) => {
                 if function_of(&event.step).is_some_and(|function| self.tables.holds_results(self, function)) {
-                    let row = HeldResult { position: Position::at(event.signal_seq), done: None, release: None };
+                    let row = HeldResult::new(Position::at(event.signal_seq));
                     self.tables.held_results.insert(event.step.clone(), row);
                 }
             }
             Event::ResultReleased(event) => self.release(&event.step, recorded.seq),
+            // The code must never get that result, nor those of the races that have it as their value.
+            Event::SignalReturned(event) if self.tables.orders_results() => {
+                let is_race = |at: &&str| self.tables.added_kind(at) == Some(AddedKind::Race);
+                let races = Vec::from_iter(key::chain(&event.step).skip(1).take_while(is_race));
+                races.into_iter().chain([&*event.step]).for_each(|step| self.dequeue(step));
+            }
             Event::WorkflowRedriven(_) if self.tables.orders_results() => {
                 let queued = Vec::from_iter(self.tables.release_queue.iter().map(|(_, step)| step.clone()));
                 queued.iter().for_each(|step| self.dequeue_if_taken_back(step));
@@ -132,13 +163,16 @@ impl RunState {
 
     /// Holds the new result of a step, if it must wait for its turn.
     pub(super) fn hold(&mut self, step: &Key, seq: Seq) -> bool {
-        let Some(function) = function_of(step).filter(|function| self.tables.holds_results(self, function)) else {
+        let Some(function) = function_of(step).filter(|_| self.tables.orders_results()) else { return false };
+        let is_deferred = self.is_timer_beside_blocks(step);
+        let must_wait = self.tables.holds_results(self, function)
+            || is_deferred && self.tables.taken_signals.under(key::parent(step)).next().is_some();
+        if !must_wait || self.is_parked_without_news(function) {
             return false;
-        };
-        let Some(position) = self.position(step, seq).filter(|_| !self.is_parked_without_news(function)) else {
-            return false;
-        };
-        self.tables.held_results.insert(step.clone(), HeldResult { position, done: Some(seq), release: None });
+        }
+        let Some(position) = self.position(step, seq) else { return false };
+        let row = HeldResult { done: Some(seq), is_deferred, ..HeldResult::new(position) };
+        self.tables.held_results.insert(step.clone(), row);
         self.tables.release_queue.insert(queue_key(function, position, seq), step.clone());
         true
     }
@@ -160,12 +194,24 @@ impl RunState {
         }
     }
 
-    fn dequeue(&mut self, step: &Key) {
+    fn dequeue(&mut self, step: &str) {
         if let (Some(function), Some(&HeldResult { position, done: Some(done), .. })) =
             (function_of(step), self.tables.held_results.get(step))
         {
             self.tables.release_queue.remove(&queue_key(function, position, done));
         }
+    }
+
+    /// Only the code can end those blocks, so it must first get their older signals. A race with a direct effect or
+    /// wait cannot be left open, because that step could succeed meanwhile.
+    fn is_timer_beside_blocks(&self, step: &str) -> bool {
+        let race = key::parent(step);
+        let is_timer = |kind| matches!(kind, AddedKind::Sleep | AddedKind::SleepUntil);
+        let kinds = || self.tables.added_to(race).filter_map(|inner| self.tables.added_kind(&inner));
+        self.tables.added_kind(race) == Some(AddedKind::Race)
+            && self.tables.added_kind(step).is_some_and(is_timer)
+            && kinds().any(AddedKind::is_block)
+            && kinds().all(|kind| is_timer(kind) || kind.is_block())
     }
 
     /// Such code is blocked, so its next result can overtake nothing.
@@ -197,7 +243,7 @@ impl RunState {
             AddedKind::Sleep | AddedKind::Task | AddedKind::Inline | AddedKind::Workflow | AddedKind::Signal => {
                 Some(own)
             }
-            AddedKind::Race => self.tables.added_to(step).filter_map(|inner| self.held_position(&inner)).max(),
+            AddedKind::Race => self.held_position(&self.tables.winner(self, step)?.1),
             AddedKind::Value
             | AddedKind::Publish
             | AddedKind::Attributes

@@ -40,7 +40,7 @@ impl RunState {
     }
 
     fn take_signal(&mut self, SignalConsumed { step, signal_seq }: &SignalConsumed) {
-        if self.tables.compiled_step(step).is_some_and(|it| it.spec.returns_signal)
+        if self.tables.compiled_step(step).is_some_and(|it| it.spec.returns_signal || self.tables.orders_results())
             && let Some(dedup_id) = self.signals.get(signal_seq).map(|signal| signal.dedup_id.clone())
         {
             self.tables.taken_signals.insert(step.clone(), TakenSignal { seq: *signal_seq, dedup_id });
@@ -67,8 +67,20 @@ impl NewerTables {
         unit.status == Status::Succeeded
             && unit.opened
             && key::last_segment(step).iteration.is_none()
-            && self.taken_signals.under(step).next().is_some()
+            && self.returnable_signals(state, step).next().is_some()
             && self.last_action(state, step).is_none()
+    }
+
+    /// The taken signals at or below `top` whose waits allow a return, or whose results the code cannot have seen.
+    fn returnable_signals<'a>(
+        &'a self,
+        state: &'a Execution,
+        top: &'a str,
+    ) -> impl Iterator<Item = (&'a Key, &'a TakenSignal)> {
+        self.taken_signals.under(top).filter(move |(wait, _)| {
+            self.compiled_step(wait).is_some_and(|it| it.spec.returns_signal)
+                || state.unit(wait).is_some_and(|unit| self.is_held(wait, unit))
+        })
     }
 
     /// The start of the newest step at or below `top` that does more than wait or record a value.
@@ -97,7 +109,7 @@ impl NewerTables {
     /// The returns of the unkeyed signals at or below `top` that no action there has followed.
     pub(crate) fn unused_signals(&self, state: &Execution, top: &str) -> Vec<SignalReturned> {
         let is_unkeyed = |wait: &str| self.compiled_step(wait).is_some_and(|it| it.spec.key.is_none());
-        let taken = Vec::from_iter(self.taken_signals.under(top).filter(|(wait, _)| is_unkeyed(wait)));
+        let taken = Vec::from_iter(self.returnable_signals(state, top).filter(|(wait, _)| is_unkeyed(wait)));
         let last_action = if taken.is_empty() { None } else { self.last_action(state, top) };
         let is_unused = |wait: &str| {
             state.unit(wait).is_some_and(|unit| self.result_seq(wait, unit).is_none_or(|it| Some(it) > last_action))

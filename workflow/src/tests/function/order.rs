@@ -8,6 +8,8 @@ use crate::ledger::LedgerFold;
 const VOTE: &str = r#"{"kind":"await","target":"go"}"#;
 const CLOSE: &str = r#"{"kind":"await","target":"close"}"#;
 const PUBLISH: &str = r#"{"kind":"publish"}"#;
+const SLEEP: &str = r#"{"kind":"sleep","ms":5}"#;
+const SCOPE: &str = r#"{"kind":"scope"}"#;
 const RACE: &str = r#"{"kind":"race"}"#;
 
 fn with_two_signals() -> TestRun {
@@ -55,7 +57,7 @@ fn until(at_ms: u64) -> String {
 #[test]
 fn listener_gets_its_signals_before_a_later_timer_and_task() {
     let mut run = activated();
-    run.request(&[("vote@1", VOTE), ("end@1", r#"{"kind":"sleep","ms":5}"#), ("count@1", TASK)]);
+    run.request(&[("vote@1", VOTE), ("end@1", SLEEP), ("count@1", TASK)]);
     run.signal("go", "1").signal("go", "2").after_ms(5).handle(TimerDue { timer: "main.end@1" });
     run.signal("go", "3").succeed("main.count@1", "0");
     run.request(&[("show@1", PUBLISH)]).request(&[("vote@2", VOTE)]).request(&[("vote@3", VOTE)]);
@@ -97,6 +99,35 @@ fn overdue_timer_precedes_a_later_signal_outside_a_race() {
     let deadline = &until(run.now_ms + 5);
     run.after_ms(6).signal("go", "1").request(&[("bid@1", VOTE), ("end@1", deadline)]).request(&[]);
     assert_eq!(run.received(), ["end@1", "bid@1"]);
+}
+
+#[test]
+fn timer_ends_a_race_of_scopes_only_after_their_older_signals() {
+    let mut run = activated();
+    run.request(&[("r@1", RACE), ("r@1.all@1", SCOPE), ("r@1.end@1", SLEEP)]);
+    // Without `seen`, a wait keeps each signal that the code may have got.
+    run.add("main.r@1.all@1.vote@1", VOTE).signal("go", "1").signal("go", "2");
+    run.after_ms(5).handle(TimerDue { timer: "main.r@1.end@1" });
+    run.signal("go", "3").add("main.r@1.all@1.vote@2", VOTE).request(&[]).add("main.r@1.all@1.vote@3", VOTE);
+    assert_eq!(run.request(&[]).request(&[]).received(), ["r@1.all@1.vote@1", "r@1.all@1.vote@2", "r@1.end@1", "r@1"]);
+    assert_eq!(run.buffer(), ["3"]);
+}
+
+#[test]
+fn scope_with_a_timely_signal_wins_although_the_timer_has_fired() {
+    let mut run = activated();
+    run.request(&[("r@1", RACE), ("r@1.a@1", SCOPE), ("r@1.end@1", SLEEP), ("r@1.a@1.vote@1", VOTE)]);
+    run.signal("go", "1").after_ms(5).handle(TimerDue { timer: "main.r@1.end@1" });
+    assert_eq!(run.returns("main.r@1.a@1", "1").result_of("main.r@1"), r#"{"value":1,"winner":"a"}"#);
+    assert_eq!(run.received(), ["r@1.a@1.vote@1", "r@1.a@1", "r@1"]);
+}
+
+#[test]
+fn step_that_comes_too_late_for_its_race_releases_the_result_of_that_race() {
+    let mut run = activated();
+    run.request(&[("r@1", RACE), ("r@1.a@1", SCOPE), ("r@1.pay@1", TASK)]).signal("go", "1");
+    run.succeed("main.r@1.pay@1", "0").add("main.r@1.a@1.vote@1", VOTE);
+    assert_eq!(run.received(), ["r@1.pay@1", "r@1"]);
 }
 
 #[test]

@@ -148,7 +148,8 @@ fn misplaced_results(state: &RunState) -> Vec<&Key> {
     let misplaced = steps.filter(|(key, unit)| {
         let function = function_of(key).unwrap();
         let listed = state.results_after(function, 0).map(|(step, _)| step).chain(state.tables.held_steps(function));
-        listed.filter(|step| step == key).count() != usize::from(has_result(key, unit))
+        let count = listed.filter(|step| step == key).count();
+        count != usize::from(has_result(key, unit)) && !(count == 0 && state.has_returned_signal(key))
     });
     misplaced.map(|(key, _)| key).collect()
 }
