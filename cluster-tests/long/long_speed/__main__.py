@@ -10,7 +10,7 @@ from long_measure import record, set_up, version
 from orbit_nodes.measured import Failed, Figures
 
 from .rows import HEADING
-from .steps import STEPS, WITH_OWN_BASELINE, Comparison
+from .steps import STEPS, Comparison
 
 
 def main() -> None:
@@ -26,10 +26,10 @@ def main() -> None:
     failed = []
     print(HEADING, flush=True)
     for name in options.steps:
-        has_baseline = options.baseline is not None or STEPS[name] in WITH_OWN_BASELINE
         try:
             for measured in STEPS[name](both):
                 target = None if options.no_targets else measured.target
+                has_baseline = measured.has_baseline or options.baseline is not None
                 row = replace(measured, target=target, has_baseline=has_baseline)
                 print(row, flush=True)
                 figures.setdefault(name, {})[row.name] = row.figures()

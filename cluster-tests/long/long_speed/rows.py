@@ -17,7 +17,7 @@ class Row:
     samples: Sequence[float]
     target: Target | None = None
     # Without a baseline, all samples are current ones.
-    has_baseline: bool = True
+    has_baseline: bool = False
 
     def figures(self) -> dict[str, Any]:
         """Medians of the rounds. Ratios are taken within a round, so that changes in machine speed cancel out."""

@@ -13,7 +13,7 @@ from orbit_nodes.measured import Figures, Run
 
 from .growth import collect_signals, finish_loop
 from .rows import Row, Target
-from .store import bench_node, overview_cpu_s, refresh_overview, retention_delays_s, start_node
+from .store import full_store, overview_cpu_s, retention_delays_s
 from .untrained import process_orders
 
 T = TypeVar("T")
@@ -143,17 +143,13 @@ def idle(both: Comparison) -> Iterator[Row]:
 
 
 def million(both: Comparison) -> Iterator[Row]:
-    """The baseline here is the current binary on an empty store: the mean of a run before and one after."""
-    load, count = (*SMALL, "--callers=64", *period(both.scale, 3, 30)), both.scaled(1_000_000)
-    before = bench(both.orbit, *load)
-    with sandbox(both.orbit, both.scale) as run:
-        node = start_node(run)
-        _, empty_s = refresh_overview(node)
-        full = bench_node(node, *load, f"--prefill-open={count}", f"--prefill-finished={count}")["executions_per_s"]
-        _, full_s = refresh_overview(node)
-    empty = mean(column([before, bench(both.orbit, *load)], "executions_per_s"))
-    yield Row("full store against an empty one: executions/s", [empty, full], ("ratio", ">=", 0.8))
-    yield Row("full store against an empty one: overview, s", [empty_s, full_s], ("current", "<=", 1))
+    """Two million stored executions. Except for compaction, the baseline is the current binary on an empty store."""
+    stores = both.each(full_store)
+    own = stores[-1]
+    yield Row("full store against an empty one: executions/s", own.executions_per_s, ("ratio", ">=", 0.85), has_baseline=True)
+    yield Row("full store against an empty one: overview, s", own.overview_s, ("current", "<=", 1), has_baseline=True)
+    yield Row("full store: compaction CPU per execution, µs", [it.compaction_us for it in stores], ("ratio", "<=", 0.7))
+    yield Row("full store: compacted per execution, KB", [it.compaction_kb for it in stores], ("ratio", "<=", 0.7))
 
 
 def retention(both: Comparison) -> Iterator[Row]:
@@ -161,7 +157,7 @@ def retention(both: Comparison) -> Iterator[Row]:
     with sandbox(both.orbit, both.scale) as run:
         delays = retention_delays_s(run)
     halves = [max(delays[: len(delays) // 2]), max(delays[len(delays) // 2 :])]
-    yield Row("retention: longest delay in each half, s", halves, ("current", "<=", 10))
+    yield Row("retention: longest delay in each half, s", halves, ("current", "<=", 10), has_baseline=True)
 
 
 def untrained(both: Comparison) -> Iterator[Row]:
@@ -174,5 +170,4 @@ def untrained(both: Comparison) -> Iterator[Row]:
 
 
 LOADS = throughput, cluster, latency, small, large, signals, repeat, storm, schedules
-WITH_OWN_BASELINE = million, retention
-STEPS = {step.__name__: step for step in (*LOADS, task, idle, overview, *WITH_OWN_BASELINE, untrained)}
+STEPS = {step.__name__: step for step in (*LOADS, task, idle, overview, million, retention, untrained)}

@@ -2,9 +2,11 @@
 
 import time
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
 
 from long_backup import await_idle
-from long_measure import SMALL, json_of, period
+from long_measure import SMALL, bench, json_of, period
 from orbit_nodes.measured import Figures, Node, Run, require, since, until
 from orbit_nodes.process import free_ports
 
@@ -12,6 +14,19 @@ REFRESHES = 5
 RETENTION_S = 10
 LOAD_S = 900
 SAMPLES = 30
+# Half of the stored executions are open, and half are finished.
+STORED = 2_000_000
+# Enough for many flushes and compactions.
+MEASURED = 200_000
+
+
+class FullStore(NamedTuple):
+    # On an empty store, and on the full one.
+    executions_per_s: tuple[float, float]
+    overview_s: tuple[float, float]
+    # Per execution on the full store.
+    compaction_us: float
+    compaction_kb: float
 
 
 def start_node(run: Run, *options: str) -> Node:
@@ -42,6 +57,38 @@ def overview_cpu_s(run: Run) -> float:
     node = start_node(run)
     bench_node(node, f"--sleepers={min(run.scaled(22_000), 22_000)}")
     return refresh_overview(node)[0]
+
+
+def compaction_totals(node: Node) -> tuple[int, int]:
+    """The CPU nanoseconds and the written bytes of RocksDB's compaction threads, once they are idle."""
+    await_idle(node)
+    threads = Path(f"/proc/{node.process.pid}/task").iterdir()
+    compacting = [thread for thread in threads if (thread / "comm").read_text().startswith("rocksdb:low")]
+    require(bool(compacting), "the node has no thread named rocksdb:low")
+    cpu_ns = sum(int((thread / "schedstat").read_text().split()[0]) for thread in compacting)
+    written = sum(int((thread / "io").read_text().partition("wchar:")[2].split()[0]) for thread in compacting)
+    return cpu_ns, written
+
+
+def full_store(run: Run) -> FullStore:
+    """The rate on an empty store is the mean of a run before and one after."""
+    load = *SMALL, "--callers=64"
+    node = start_node(run)
+    _, empty_s = refresh_overview(node)
+    half = run.scaled(STORED // 2)
+    bench_node(node, *load, f"--prefill-open={half}", f"--prefill-finished={half}", *period(run.scale, 0, 2))
+    cpu_before_ns, written_before = compaction_totals(node)
+    before = bench(run.orbit, *load, *period(run.scale, 3, 20))["executions_per_s"]
+    count = run.scaled(MEASURED)
+    full = bench_node(node, *load, f"--executions={count}", "--warm-up=0")["executions_per_s"]
+    cpu_ns, written = compaction_totals(node)
+    after = bench(run.orbit, *load, *period(run.scale, 3, 20))["executions_per_s"]
+    return FullStore(
+        executions_per_s=((before + after) / 2, full),
+        overview_s=(empty_s, refresh_overview(node)[1]),
+        compaction_us=(cpu_ns - cpu_before_ns) / count / 1000,
+        compaction_kb=(written - written_before) / count / 1000,
+    )
 
 
 def overdue_s(node: Node) -> float:
