@@ -99,9 +99,10 @@ func (f *Flow) UUID(name string) string {
 func (f *Flow) WaitUntil(condition func() bool) { f.replay.WaitUntil(condition) }
 
 // ContinueAsNew returns the error with which the function ends this run, and begins the next with the input.
-// The input is encoded when the listeners have finished, so a pointer has their changes.
+// The input is encoded when the listeners have finished, so a pointer has their changes. A func without parameters is
+// called for the input then; it must not use the Flow. A copy that lacks a listener's change suspends the function.
 //
-//	return "", f.ContinueAsNew(state)
+//	return "", f.ContinueAsNew(func() State { return state })
 func (f *Flow) ContinueAsNew(input any) error {
 	f.replay.NoteContinuation()
 	return &continuation{input}

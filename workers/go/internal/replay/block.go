@@ -3,6 +3,7 @@ package replay
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 )
@@ -83,6 +84,9 @@ func (r *Replay) onOutcome(co *coroutine, outcome Outcome) {
 	default:
 		r.refuseUnstarted(co, &outcome)
 		step.block.outcome = &outcome
+		if outcome.Continues {
+			r.noteNextInput(outcome.Value)
+		}
 		r.endings.add(step)
 	}
 }
@@ -140,7 +144,7 @@ func (r *Replay) NoteContinuation() {
 // that it has what the listeners have added to it.
 func (r *Replay) finishBlock(step *Step) {
 	outcome := step.block.outcome
-	data, err := r.definition.Encode(outcome.Value)
+	data, err := r.encodeOutcome(outcome)
 	problem := r.looseEnd(step)
 	subject, what := step.String(), "result"
 	if outcome.Continues {
@@ -148,12 +152,18 @@ func (r *Replay) finishBlock(step *Step) {
 	}
 	switch {
 	case problem != "":
+	case errors.Is(err, errInputPanics):
+		problem = fmt.Sprintf("%s: %v", subject, err)
 	case err != nil:
 		problem = fmt.Sprintf("%s: its %s is not JSON: %v", subject, what, err)
 	case len(data) > r.MaxPayloadBytes:
 		problem = fmt.Sprintf("%s: %s", subject, r.tooLarge(what, data))
 	case step == r.root && r.continuation != "" && !outcome.Continues:
 		problem = fmt.Sprintf("the code at %s does not return the error of ContinueAsNew", r.continuation)
+	case outcome.Continues && r.isStale(outcome.Value, data):
+		problem = subject + " took its input before a listener had finished, so the next run would lack its " +
+			"change; pass a func, as in f.ContinueAsNew(func() State { return state }), which is called when the " +
+			"listeners are idle"
 	}
 	switch {
 	case problem != "" && !step.isPast && r.blockTrial == nil:

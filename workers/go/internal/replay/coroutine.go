@@ -45,6 +45,8 @@ type coroutine struct {
 	unstarted     []*Future
 	newestStarted *Future
 	handling      *handling
+	// received counts its signals.
+	received int64
 	// hasActed, signals and taken describe it and the coroutines that it has started.
 	hasActed bool
 	signals  []string
@@ -91,6 +93,9 @@ func (r *Replay) runCoroutines() {
 		co := r.runnable[0]
 		r.runnable = r.runnable[1:]
 		co.isQueued = false
+		if r.holdsBack(co) {
+			continue
+		}
 		r.hasProgressed = r.hasProgressed || !r.conditional.has(co) || co.isKilled
 		r.switchTo(co)
 	}

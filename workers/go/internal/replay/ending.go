@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -15,18 +16,22 @@ const (
 	maxRepeatedSleep  = time.Minute
 )
 
+// Each further signal may be an item in a queue. It allows one more repetition of a short sleep, and this many steps.
+const stepsPerSignal = 100
+
 // handling is the work that one signal has led to.
 type handling struct {
 	// listener has received the signal.
-	listener  *coroutine
-	steps     int
-	sleeps    map[string]int64
-	isPolling bool
+	listener *coroutine
+	steps    int64
+	sleeps   map[string]int64
+	// excess is the number of further signals without which it counts as an endless poll.
+	excess int64
 }
 
 func (h *handling) onDelivery(step *Step) {
 	h.steps++
-	h.isPolling = h.steps >= maxHandlingSteps || h.isEndless(step)
+	h.excess = max(h.excessAt(step), (h.steps-maxHandlingSteps+stepsPerSignal)/stepsPerSignal)
 	if step.spec.Kind.isSleep() && !step.isTimeLimit() {
 		if h.sleeps == nil {
 			h.sleeps = map[string]int64{}
@@ -36,11 +41,19 @@ func (h *handling) onDelivery(step *Step) {
 }
 
 func (h *handling) isEndless(step *Step) bool {
-	if h.isPolling || !step.spec.Kind.isSleep() || step.spec.Ms == nil || len(h.sleeps) == 0 {
-		return h.isPolling
+	return h.excessAt(step) > max(h.listener.received-1, 0)
+}
+
+func (h *handling) excessAt(step *Step) int64 {
+	if !step.spec.Kind.isSleep() || step.spec.Ms == nil || len(h.sleeps) == 0 {
+		return h.excess
 	}
 	repeats := h.sleeps[namePath(step.key)]
-	return repeats > maxRepeatedSleeps || repeats**step.spec.Ms > maxRepeatedSleep.Milliseconds()
+	allowed := min(maxRepeatedSleeps, maxRepeatedSleep.Milliseconds()/max(*step.spec.Ms, 1))
+	if repeats > 0 && allowed == 0 {
+		return math.MaxInt64
+	}
+	return max(h.excess, repeats-allowed)
 }
 
 // isTimeLimit is true for a sleep that only bounds other steps.
@@ -86,6 +99,7 @@ func (r *Replay) onRead(co *coroutine, f *Future) {
 	if f.co != nil {
 		if f.co.handling != nil && f.co.handling.listener.descendsFrom(f.co) {
 			co.handling = &handling{listener: co}
+			co.received++
 		}
 		return
 	}
@@ -96,6 +110,9 @@ func (r *Replay) onRead(co *coroutine, f *Future) {
 	// A block that begins in an ending one gets no signal.
 	if step.spec.Kind == Await || r.hasWaits(step) && !(r.isEnding(step) && co.handling != nil) {
 		co.handling = &handling{listener: co}
+		if !f.hasFailed() {
+			co.received++
+		}
 	}
 	if step.isRevocable() {
 		co.taken = append(co.taken[:min(len(co.taken), 1)], step) // Only a single one can go back.

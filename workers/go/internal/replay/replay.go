@@ -97,6 +97,7 @@ type Replay struct {
 	carryOver     carryOver
 	// continuation is the line at which the code has asked to continue as new.
 	continuation string
+	nextInput    nextInput
 	applied      []string
 
 	late       lateTrials
