@@ -2,9 +2,11 @@
 
 A step *handles* a signal if that signal, or the result of a step that handles it, has led to it. While such a step is
 open, the scope is *ending*: its code goes on, but gets no further signal. A task still handles its signal after it has
-waited for a lock, a queue or an event, whatever has released it.
+waited for a lock, a queue or an event, whatever has released it. A task that only gets a lock from a handler does not
+take over that signal.
 """
 
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -27,12 +29,16 @@ SLEEPS = ("sleep", "sleep_until")
 MAX_STEPS = 1000
 MAX_REPEATED_SLEEPS = 20
 MAX_REPEATED_SLEEP_MS = 60_000
+# Each further signal may be an item in a queue. It allows one more repetition of a short sleep, and this many steps.
+STEPS_PER_SIGNAL = 100
 
 
 @dataclass(eq=False)
 class Handling:
     """The work that one signal has led to."""
 
+    # The name path of its wait.
+    wait: str
     scope: Scope
     task: Task | None
     turn: int
@@ -40,7 +46,8 @@ class Handling:
     previous: "Handling | None"
     steps: int = 0
     sleeps: Counter[str] = field(default_factory=Counter)
-    is_polling: bool = False
+    # The number of further signals without which it counts as an endless poll.
+    excess: float = 0
 
     def is_owned_by(self, task: Task | None) -> bool:
         """True for the listener that has received the signal, and for the tasks that it has started."""
@@ -55,18 +62,19 @@ class Handling:
 
     def renew(self) -> None:
         """Code that another signal has woken does not poll."""
-        self.steps, self.is_polling = 0, False
+        self.steps = self.excess = 0
         self.sleeps.clear()
 
     def add(self, request: Request) -> None:
         self.steps += 1
-        self.is_polling |= self.steps > MAX_STEPS
+        self.excess = max(self.excess, (self.steps - MAX_STEPS) / STEPS_PER_SIGNAL)
         if request.kind in SLEEPS and not _is_time_limit(request):
             place = request.spec["source"] if request.is_timer else name_path(request.key)
             repeats = self.sleeps[place]
             self.sleeps[place] += 1
             ms = request.spec["ms"] if request.kind == "sleep" else MAX_REPEATED_SLEEP_MS + 1
-            self.is_polling |= repeats > MAX_REPEATED_SLEEPS or repeats * ms > MAX_REPEATED_SLEEP_MS
+            allowed = min(MAX_REPEATED_SLEEPS, MAX_REPEATED_SLEEP_MS // max(ms, 1))
+            self.excess = max(self.excess, math.inf if repeats and not allowed else repeats - allowed)
 
 
 @dataclass
@@ -85,6 +93,8 @@ class Listeners:
         # The handling of the newest result, and whether that result is its signal.
         self._delivered: Handling | None = None
         self._is_signal = False
+        # The number of signals that background code has received, by the name path of the wait.
+        self._received: Counter[str] = Counter()
         self._endings: dict[Scope, Ending] = {}
         # The name paths of the blocks that have waits. A replay does not enter the finished ones.
         self._waiting_blocks: set[str] = set()
@@ -113,18 +123,25 @@ class Listeners:
         # A block that begins in an ending scope gets no signal.
         is_signal = self._has_waits(request) and all(request.turn <= it.turn for it in self._around(request.scope))
         if is_signal or request.kind == "await":
-            self._delivered = Handling(request.scope, request.task, self._replay.turn + 1, request.handling)
+            wait = name_path(request.key)
+            self._delivered = Handling(wait, request.scope, request.task, self._replay.turn + 1, request.handling)
+            self._received[wait] += not (request.task and request.task.is_main and request.scope is self._replay.root)
             self._is_signal = True
             self._replay.loop.on_resume = self._note_resume
 
     def _note_resume(self, task: Task) -> None:
         """A task takes over the handling of the result that wakes it, unless it is in the middle of another."""
         own, new = task.handling, self._delivered
-        if new is None or new is own:
+        if task.awaits_lock:
+            task.awaits_lock, task.lock_turn = False, self._replay.turn
+        if new is None or new is own or (task.lock_turn == self._replay.turn and not self._is_signal):
             return
         is_owner = own is not None and own.is_owned_by(task)
         if own is None or (self._is_signal and not is_owner) or new.follows(own, in_listener=is_owner):
             task.handling = new
+            # A task that has only fetched the signal, as for `asyncio.wait`, leaves it to the listener above it.
+            if self._is_signal and new.task and new.task.has_finished and not task.is_main:
+                new.task = task if task in new.task.lineage() else new.task
         elif self._is_signal:
             own.renew()
 
@@ -199,12 +216,19 @@ class Listeners:
         is_unstarted = request.inner and not request.inner.is_closed and request.inner.tasks
         if self._has_waits(request) and not is_unstarted:
             return True
-        return self._is_in_background(request.handling, request.lineage(), ending) and not _is_polling(request)
+        return self._is_in_background(request.handling, request.lineage(), ending) and not self._is_polling(request)
+
+    def _is_polling(self, request: Request) -> bool:
+        if not (handling := request.handling) or handling.excess <= 0:
+            return False
+        # Any listener may fill the queue of other code.
+        received = self._received[handling.wait] if handling.is_owned_by(request.task) else self._received.total()
+        return handling.excess > max(received - 1, 0)
 
     def _report_polls(self, scope: Scope) -> None:
         replay = self._replay
         for request in () if replay.is_trial or scope.is_finished else (replay.open[key] for key in scope.open_steps):
-            if _is_polling(request) and self._is_in_background(request.handling, request.lineage(), scope):
+            if self._is_polling(request) and self._is_in_background(request.handling, request.lineage(), scope):
                 message = "%s of execution %s counts as an endless poll, so %s stops it"
                 log.warning(message, request, replay.task.execution_id, scope.key)
 
@@ -223,10 +247,6 @@ class Listeners:
 
     def _around(self, scope: Scope) -> list[Ending]:
         return [self._endings[it] for it in scope.chain() if it in self._endings] if self._endings else []
-
-
-def _is_polling(request: Request) -> bool:
-    return request.handling is not None and request.handling.is_polling
 
 
 def _is_time_limit(request: Request) -> bool:

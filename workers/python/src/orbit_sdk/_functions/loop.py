@@ -20,6 +20,8 @@ log = logging.getLogger("orbit_sdk")
 # Cancelled code can wait again in each `finally`.
 CANCEL_ROUNDS = 16
 
+LOCK_WAITS = (asyncio.Lock.acquire.__code__, asyncio.Semaphore.acquire.__code__)
+
 REFUSED_METHODS = {
     "a thread; use ctx.step": "run_in_executor",
     "a process or pipe; use ctx.step": "subprocess_exec subprocess_shell connect_read_pipe connect_write_pipe",
@@ -94,6 +96,10 @@ class Task(asyncio.Task[Any]):
         self.parent = current_task() if options["loop"].is_running() else None
         # The signal that it handles.
         self.handling: Handling | None = self.parent.handling if self.parent else None
+        # True while it waits for a lock or a semaphore.
+        self.awaits_lock = False
+        # The turn in which it has got one after waiting, or its parent had.
+        self.lock_turn: int | None = self.parent.lock_turn if self.parent else None
         # True if it runs the body of its scope.
         self.is_main = scope.counts["task()"] == 1
         # The callbacks of the `gather` calls that have it.
@@ -407,6 +413,8 @@ class Loop(EventLoop):  # type: ignore[misc]
             for future in caller.f_locals["fs"]:
                 if type(future) is Gather:
                     future.__class__ = RacedGather
+        elif caller.f_code in LOCK_WAITS and (task := current_task()):
+            task.awaits_lock = True
         return asyncio.Future(loop=self)
 
     def create_task(self, coroutine: Any, *, name: Any = None, context: Any = None, **_: Any) -> asyncio.Task[Any]:
