@@ -397,3 +397,69 @@ for (const form of ["wait", "helper"]) {
     });
   }
 }
+
+for (const [form, newLock] of Object.entries(locks)) {
+  test(`a poll that has waited for the lock of a handler does not hold the end: ${form}`, LIMIT, async (t) => {
+    const blocked = latch();
+    const code = async (ctx) => {
+      const locked = newLock();
+      let isHeld = false;
+      const poll = async () => {
+        while (!isHeld) await ctx.sleep("warmup", 10);
+        await ctx.now();
+        void ctx.publish("blocked", true).then(() => {});
+        await locked(async () => await ctx.now());
+        await ctx.sleep("gap", "1d");
+      };
+      const apply = async () => {
+        isHeld = true;
+        await ctx.step("apply", () => blocked.opened);
+      };
+      void on(ctx, add, () => locked(apply));
+      void poll();
+      return ctx.waitForSignal("stop", go);
+    };
+    const stop = async (execution) => {
+      await eventOf(execution, "StepAdded", "main.blocked@1");
+      blocked.open();
+      await eventOf(execution, "StepAdded", "main.gap@1");
+      await execution.signal("go", 1);
+      return execution.result();
+    };
+    assert.equal((await resume(t, code, "main.stop@1", [ADD], stop)).result, 1);
+  });
+}
+
+test("an end waits for the backlog of a throttled consumer", { timeout: 30_000 }, async (t) => {
+  const code = async (ctx, bank) => {
+    const queue = [];
+    let filled = latch();
+    const consume = async () => {
+      for (;;) {
+        if (queue.length === 0) await (filled = latch()).opened;
+        await ctx.step("charge", bank.charge, queue.shift());
+        await ctx.sleep("throttle", 1);
+      }
+    };
+    for (const signal of [go, add]) void on(ctx, signal, (cents) => queue.push(cents) && filled.open());
+    void consume();
+    await ctx.waitForSignal("close", close);
+  };
+  const items = [...Array(40).keys()];
+  const signals = items.map((it) => [it === 0 ? go : add, it]);
+  assert.deepEqual((await resume(t, code, "main.close@1", [...signals, CLOSE])).calls, items);
+});
+
+test("an end waits for a listener that has caused it after a native race", LIMIT, async (t) => {
+  const code = async (ctx, bank) => {
+    const done = latch();
+    const listen = async () => {
+      const cents = await Promise.race([ctx.waitForSignal("add", add), ctx.sleep("day", "1d")]);
+      done.open();
+      await transfer(ctx, bank, cents);
+    };
+    void listen();
+    await done.opened;
+  };
+  assert.deepEqual((await resume(t, code, "main.add@1", [ADD])).calls, [5, -5]);
+});

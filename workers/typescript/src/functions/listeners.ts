@@ -2,12 +2,13 @@
 //
 // A step handles a signal if that signal, or the result of a step that handles it, has led to it. While such a step is
 // open, the block is ending: its code goes on, but gets no further signal. Code still handles its signal after it has
-// waited for a lock or another promise, whatever has released it.
+// waited for a lock or another promise, whatever has released it. A poll that only gets a lock from a handler does not
+// take over that signal.
 import { scope } from "../scope.js";
 import { blocksAround, namePath } from "./finished-blocks.js";
 import { BLOCKS, isOwnStep, nameOf, specOf } from "./journal.js";
 import { isAbandoned } from "./losers.js";
-import { resumedCause, runningStrand, type Strand } from "./promise-graph.js";
+import { resumedOrigin, runningStrand, type Strand } from "./promise-graph.js";
 import { iterationOf, type StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import type { Step } from "./step.js";
@@ -17,10 +18,12 @@ const SLEEPS = ["sleep", "sleep_until"];
 const MAX_STEPS = 1_000;
 const MAX_REPEATED_SLEEPS = 20;
 const MAX_REPEATED_SLEEP_MS = 60_000;
+// Each further signal may be an item in a queue. It allows one more repetition of a short sleep, and this many steps.
+const STEPS_PER_SIGNAL = 100;
 
 /** The work that one signal has led to. */
 export class Handling {
-  #isPolling = false;
+  #excess = 0;
   #steps = 0;
   readonly #sleeps = new Map<string, number>();
 
@@ -39,7 +42,7 @@ export class Handling {
 
   /** Code that another signal has woken does not poll. */
   renew(): void {
-    this.#isPolling = false;
+    this.#excess = 0;
     this.#steps = 0;
     this.#sleeps.clear();
   }
@@ -56,16 +59,17 @@ export class Handling {
 
   /** Call it with the result of the step, when it is known whether a sleep is only a time limit. */
   add(step: Step): void {
-    this.#isPolling ||= ++this.#steps >= MAX_STEPS;
+    this.#excess = Math.max(this.#excess, (++this.#steps + 1 - MAX_STEPS) / STEPS_PER_SIGNAL);
     if (!SLEEPS.includes(step.spec.kind) || isTimeLimit(step)) return;
-    this.#isPolling = this.isEndless(step);
+    this.#excess = this.excess(step);
     this.#sleeps.set(namePath(step.key), this.#repeats(step) + 1);
   }
 
-  /** True if this open step shows that the code polls. */
-  isEndless(step: Step): boolean {
+  /** The number of further signals without which this open step shows that the code polls. */
+  excess(step: Step): number {
     const repeats = this.#repeats(step);
-    return this.#isPolling || repeats > MAX_REPEATED_SLEEPS || repeats * (step.spec.ms ?? 0) > MAX_REPEATED_SLEEP_MS;
+    const allowed = Math.min(MAX_REPEATED_SLEEPS, Math.floor(MAX_REPEATED_SLEEP_MS / (step.spec.ms ?? 0)));
+    return Math.max(this.#excess, repeats > 0 && allowed === 0 ? Infinity : repeats - allowed);
   }
 
   #repeats(step: Step): number {
@@ -80,6 +84,13 @@ export interface Cause {
   isOfListener: boolean;
 }
 
+/** The results that have led to a piece of code. */
+export interface Origin {
+  cause?: Cause;
+  /** The turn of its own newest result, if it has slept since it took over its cause, or without one. */
+  pollTurn?: number;
+}
+
 interface Ending {
   /** Sends the end. Returns false if it needs further turns. */
   finish: () => boolean;
@@ -91,6 +102,10 @@ interface Ending {
 export class Listeners {
   /** The handling of the newest result. */
   #delivered?: Handling;
+  /** The newest result is that of a sleep. */
+  #isSleep = false;
+  /** The number of signals that background code has received, by the name path of the wait. */
+  readonly #received = new Map<string, number>();
   /** The blocks in which a listener has received a signal. */
   readonly #listened = new WeakSet<Step>();
   readonly #endings = new Map<Step, Ending>();
@@ -113,11 +128,23 @@ export class Listeners {
     }
   }
 
-  /** Code takes over the handling of the result that wakes it, unless it is in the middle of another. */
-  current(): Cause | undefined {
-    const own = resumedCause();
+  /**
+   * A lock is a promise like any other, so the order tells it from a queue: a consumer waits before the signal
+   * arrives, but a poll comes from its own sleep when the handler has begun already.
+   */
+  origin(): Origin {
+    const origin = resumedOrigin() ?? {};
+    const { cause, pollTurn } = origin;
     const handling = this.#delivered;
-    if (!handling || handling === own?.handling) return own;
+    if (!handling || handling === cause?.handling) {
+      const isPoll = !cause?.isOfListener && (this.#isSleep || pollTurn !== undefined);
+      return isPoll ? { cause, pollTurn: this.replay.turn } : origin;
+    }
+    return pollTurn !== undefined && handling.turn < pollTurn ? origin : { cause: this.#takeOver(cause, handling) };
+  }
+
+  /** Code takes over the handling of the result that wakes it, unless it is in the middle of another. */
+  #takeOver(own: Cause | undefined, handling: Handling): Cause {
     if (own?.isOfListener && handling.follows(own)) return { handling, isOfListener: true };
     const isSignal = handling.turn === this.replay.turn;
     if (own?.isOfListener && isSignal) own.handling.renew();
@@ -127,7 +154,7 @@ export class Listeners {
   }
 
   onRequest(step: Step): void {
-    const cause = this.current();
+    const { cause } = this.origin();
     step.handling = cause?.handling;
     step.isOfListener = !!cause?.isOfListener;
     step.strand = runningStrand();
@@ -140,6 +167,7 @@ export class Listeners {
 
   onDelivery(step: Step, { error }: StepRecord): void {
     this.#delivered = step.handling;
+    this.#isSleep = SLEEPS.includes(step.spec.kind) && !isTimeLimit(step);
     if (step.spec.kind !== "await") step.handling?.add(step);
     if (error || iterationOf(step.key)) return;
     // A block that begins in an ending one gets no signal.
@@ -148,6 +176,9 @@ export class Listeners {
       const cause = step.handling && { handling: step.handling, isOfListener: step.isOfListener };
       this.#delivered = new Handling(step.key, step.parent!, taskOf(step), this.replay.turn, cause, step.places[0]);
       if (!taskOf(step)?.isMain) this.#listened.add(step.parent!);
+      if (taskOf(step)?.isMain && step.parent === this.replay.root) return;
+      const wait = namePath(step.key);
+      this.#received.set(wait, (this.#received.get(wait) ?? 0) + 1);
     }
   }
 
@@ -161,7 +192,7 @@ export class Listeners {
   end(block: Step, finish: () => boolean): void {
     if (this.#endings.has(block)) return;
     const store = scope.getStore() ?? {};
-    const cause = this.current()?.handling;
+    const cause = this.origin().cause?.handling;
     this.#endings.set(block, { finish: () => scope.run(store, finish), turn: this.replay.turn, cause });
     this.replay.looseEnds.onReturn(block);
     // A listener may still act in this turn, for example because the end has released a lock.
@@ -185,7 +216,18 @@ export class Listeners {
     if (isPassive || isOwnStep(step.key) || step.isCancelled || isAbandoned(step)) return false;
     if (step.block?.open.size) return [...step.block.open].some((inner) => this.isBusy(inner, ending));
     if (this.hasWaits(step) && !step.block) return true;
-    return this.#isInBackground(step, ending) && !step.handling!.isEndless(step);
+    return this.#isInBackground(step, ending) && !this.#isPolling(step);
+  }
+
+  #isPolling(step: Step): boolean {
+    const { handling } = step;
+    if (!handling) return false;
+    // Any listener may fill the queue of other code.
+    const counts = step.isOfListener
+      ? [this.#received.get(namePath(handling.wait)) ?? 0]
+      : [...this.#received.values()];
+    const received = counts.reduce((sum, count) => sum + count, 0);
+    return handling.excess(step) > Math.max(received - 1, 0);
   }
 
   #endIfIdle(block: Step): void {
@@ -194,7 +236,7 @@ export class Listeners {
     if (block.block && !replay.failure) {
       const open = [...block.block.open];
       if (open.length > 0 && (this.#isBehind(block) || open.some((step) => this.isBusy(step, block)))) return;
-      const poll = open.find((step) => step.handling?.isEndless(step) && this.#isInBackground(step, block));
+      const poll = open.find((step) => this.#isPolling(step) && this.#isInBackground(step, block));
       if (!ending.finish()) return;
       if (poll && !block.isPast) replay.warn(`${poll.toString()} counts as an endless poll, so ${block.key} stops it`);
     }

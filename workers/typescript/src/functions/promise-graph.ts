@@ -5,7 +5,7 @@
 // be the function that has begun just before without awaiting, or else the one that the current job continues.
 import { promiseHooks } from "node:v8";
 import { asBlock, asSdk, followWork, stopFollowingWork, type Work } from "./beneficiaries.js";
-import type { Cause } from "./listeners.js";
+import type { Origin } from "./listeners.js";
 
 export class Strand {
   /** The number of `await`s and callbacks that need its outcome. */
@@ -22,8 +22,8 @@ export class Strand {
   callback?: unknown;
   /** It runs the body of a block. */
   isMain = false;
-  /** The signal that the code handled when it created this promise. */
-  cause?: Cause;
+  /** The origin of the code that has created this promise. */
+  origin?: Origin;
 
   constructor(
     public parent?: Strand,
@@ -85,15 +85,15 @@ let fresh: Strand | undefined;
 let continued: Strand | undefined;
 /** The newest function that has neither awaited nor returned. */
 let begun: Strand | undefined;
-/** The cause of the current job's promise. */
-let resumed: Cause | undefined;
-let currentCause: (() => Cause | undefined) | undefined;
+/** The origin of the current job's promise. */
+let resumed: Origin | undefined;
+let currentOrigin: (() => Origin) | undefined;
 
 const hooks = {
   init(promise: Promise<unknown>, parent?: Promise<unknown>): void {
     const strand = parent ? new Strand(strandOf(parent)) : new Strand(undefined, runningStrand());
     if (strand.parent) strand.parent.uses++;
-    strand.cause = currentCause?.();
+    strand.origin = currentOrigin?.();
     strands.set(promise, strand);
     begun = parent ? undefined : strand;
     fresh = undefined;
@@ -101,7 +101,7 @@ const hooks = {
   before(promise: Promise<unknown>): void {
     fresh = strands.get(promise);
     continued = fresh?.continued;
-    resumed = fresh?.cause;
+    resumed = fresh?.origin;
     begun = undefined;
   },
   settled(promise: Promise<unknown>): void {
@@ -111,21 +111,21 @@ const hooks = {
   },
 };
 
-/** A function without signals has no `cause`, and needs no strands. */
-export function followPromises(cause?: () => Cause | undefined): void {
+/** A function without signals has no `origin`, and needs no strands. */
+export function followPromises(origin?: () => Origin): void {
   followWork();
-  currentCause = cause;
-  if (cause) stopHooks ??= promiseHooks.createHook(hooks) as () => void;
+  currentOrigin = origin;
+  if (origin) stopHooks ??= promiseHooks.createHook(hooks) as () => void;
 }
 
 export function stopFollowingPromises(): void {
   stopFollowingWork();
   stopHooks?.();
-  stopHooks = fresh = continued = begun = resumed = currentCause = undefined;
+  stopHooks = fresh = continued = begun = resumed = currentOrigin = undefined;
 }
 
-/** The signal that the running code handled before it waited. */
-export function resumedCause(): Cause | undefined {
+/** The origin of the running code before it waited. */
+export function resumedOrigin(): Origin | undefined {
   return resumed;
 }
 

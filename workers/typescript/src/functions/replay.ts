@@ -158,7 +158,7 @@ export class Replay {
     if (this.lookahead?.current) return this.lookahead.beginTurn();
     if (this.carryOver.trial) return this.carryOver.trial.beginTurn();
     followRejectionListeners();
-    followPromises(this.hasSignals ? () => this.listeners.current() : undefined);
+    followPromises(this.hasSignals ? () => this.listeners.origin() : undefined);
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
     if (this.turn++ === 0) return this.enter(this.root, () => this.#main());
