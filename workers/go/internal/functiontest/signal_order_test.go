@@ -248,3 +248,26 @@ func TestTheSignalsThatASlowListenerLeavesAreListed(t *testing.T) {
 		})
 	}
 }
+
+func TestASelectOverNewWaitsGetsTheSignalOfALoserFirst(t *testing.T) {
+	liveAndReplayed(t, "Select", func(x *fixture) {
+		resume := make(chan struct{})
+		slow := func(context.Context, int) (int, error) { <-resume; return 0, nil }
+		r := x.launch(func(f *flow, _ int) (digits int, _ error) {
+			for range 4 {
+				first := orbit.Select(f, orbit.Wait(f, "a", note), orbit.Wait(f, "b", proceed))
+				n, _ := first.(*orbit.Future[int]).Get()
+				digits = 10*digits + n
+				orbit.Step(f, "slow", slow, 0).Get()
+			}
+			return digits, nil
+		})
+		r.send("note", 1)
+		r.await("StepAdded", "slow")
+		r.send("note", 2)
+		r.send("proceed", 3)
+		r.send("note", 4)
+		close(resume)
+		r.wantResult(1234)
+	})
+}

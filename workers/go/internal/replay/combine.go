@@ -12,6 +12,12 @@ func (r *Replay) begin(futures []*Future) (*coroutine, string) {
 		if f == nil || f.creator == nil || f.race != nil {
 			co.misuse("the code at %s waits for a future that is nil, or is a branch of a race", source)
 		}
+		// All losers give their signals back first, or a new wait could take a later signal before them.
+		if !f.isStarted && f.Kind() == Await {
+			r.replaceLosers(co, &f.op.Spec)
+		}
+	}
+	for _, f := range futures {
 		f.start(co, source)
 	}
 	return co, source
