@@ -146,7 +146,9 @@ def million(both: Comparison) -> Iterator[Row]:
     """Two million stored executions. Except for compaction, the baseline is the current binary on an empty store."""
     stores = both.each(full_store)
     own = stores[-1]
-    yield Row("full store against an empty one: executions/s", own.executions_per_s, ("ratio", ">=", 0.85), has_baseline=True)
+    yield Row(
+        "full store against an empty one: executions/s", own.executions_per_s, ("ratio", ">=", 0.85), has_baseline=True
+    )
     yield Row("full store against an empty one: overview, s", own.overview_s, ("current", "<=", 1), has_baseline=True)
     yield Row("full store: compaction CPU per execution, µs", [it.compaction_us for it in stores], ("ratio", "<=", 0.7))
     yield Row("full store: compacted per execution, KB", [it.compaction_kb for it in stores], ("ratio", "<=", 0.7))
