@@ -29,6 +29,7 @@ use crate::event::working::Event;
 use crate::value::Payload;
 
 mod attempts;
+mod backlog;
 mod block;
 mod close;
 pub(crate) mod correction;

@@ -255,6 +255,9 @@ list::events! {
         /// The sender's deduplication id.
         #![serde(default, skip_serializing_if = "Option::is_none")]
         dedup_id: Option<String>,
+    } + {
+        /// The time at which an earlier run received it, if that run ordered its results.
+        arrived_at_ms: u64,
     }
     /// An `await` consumed a signal.
     SignalConsumed {

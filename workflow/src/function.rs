@@ -47,6 +47,12 @@ pub(crate) fn is_added(key: &str) -> bool {
     function_of(key).is_some() && !is_activation(key) && !key::is_undo(key)
 }
 
+/// True for a step that an SDK has added for itself. Its instance is neither a number nor a user's key.
+pub(crate) fn is_internal(step: &str) -> bool {
+    let instance = key::last_segment(step).id.split_once('@').map_or("", |(_, instance)| instance);
+    instance.starts_with(|first: char| first.is_ascii_lowercase() && first != 'k')
+}
+
 /// True for the events with which an entry can take back a result that the code has not seen.
 pub(crate) fn is_discard(event: &Event) -> bool {
     match event {

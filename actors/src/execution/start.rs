@@ -100,6 +100,7 @@ impl ExecutionActorState {
             at_ms: start.time.map(|time| time.at_ms(now_ms)),
             is_rerun: kept.is_some(),
             kept: kept.unwrap_or_default(),
+            arrivals_ms: Vec::new(),
         };
         if let Err(refused) = self.command_at(commit, now_ms, command) {
             self.loaded = None;

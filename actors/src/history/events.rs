@@ -82,7 +82,7 @@ events! {
     16 StepClosing { 1 step, 2 reason, 3 output, 4 error }
     17 TimerStarted { 1 step, 2 fire_at_ms }
     18 TimerFired { 1 step }
-    19 SignalReceived { 1 signal, 2 payload, 3 dedup_id }
+    19 SignalReceived { 1 signal, 2 payload, 3 dedup_id, 4 arrived_at_ms }
     20 SignalConsumed { 1 step, 2 signal_seq }
     21 StaleResultIgnored { 1 step, 2 token, 3 outcome }
     22 CancelRequested { 1 reason, 2 force }

@@ -86,6 +86,7 @@ const NEWER: &[(&str, &str)] = &[
     (r#""type":"ItemCorrected","step":"a[1]","item":7"#, "010801b202090a04615b315d120137"),
     (r#""type":"StepSucceeded","step":"a","attempt":1,"attributes":{"b":1}"#, "0108014a0e0a016110012a077b2262223a317d"),
     (r#""type":"SignalReturned","step":"f.a@1","signal_seq":7"#, "010801ba02090a05662e6140311007"),
+    (r#""type":"SignalReceived","signal":"a","payload":7,"arrived_at_ms":5"#, "0108019a01080a01611201372005"),
     (r#""type":"ResultReleased","step":"f.a@1""#, "010801c202070a05662e614031"),
     (
         r#""type":"StepScheduled","step":"a","attempt":1,"idempotency_key":"k","redelivery":false,"orders_results":true"#,

@@ -53,11 +53,11 @@ impl Run {
             faults.extend(omitted);
             context.emit(WorkflowCreated { input, attributes, ..next.event(&context) });
         }
-        for carried in start.carried.iter().skip(context.state().head.unconsumed_signals as usize) {
+        for index in context.state().head.unconsumed_signals as usize..start.carried.len() {
             if context.is_full() {
                 return (Batch { events: context.events, unfinished: true }, faults);
             }
-            carried.record(&mut context);
+            next.record_carried(index, &mut context);
         }
         if context.run.needs_admission && start.cancel.is_none() {
             context.emit(TimerStarted { step: START_TIMER.into(), fire_at_ms: context.now_ms });

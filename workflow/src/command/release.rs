@@ -4,10 +4,9 @@ use crate::command::run::Run;
 use crate::command::update_function::FunctionEntry;
 use crate::command::{Command, CommandContext, Refusal, Token};
 use crate::event::working::{ResultReleased, StepAdded};
-use crate::function::function_of;
 use crate::function::spec::{AddedKind, StepSpec};
+use crate::function::{function_of, name_of};
 use crate::key::{self, Key};
-use crate::state::Status;
 use crate::state::result_order::Position;
 use crate::state::run_state::RunState;
 
@@ -50,17 +49,26 @@ impl Command for ReleaseInline<'_> {
     }
 }
 
-/// The held results up to the first one that runs code. That of the winner of a finished race does not.
+/// The earliest held result, and those that need no turn of their own after it.
 pub(super) fn next_releases(state: &RunState, function: &str) -> Vec<ResultReleased> {
-    let mut releases = Vec::new();
+    let mut releases: Vec<ResultReleased> = Vec::new();
     for step in state.tables.held_steps(function) {
-        releases.push(ResultReleased { step: step.clone() });
-        let scope = key::parent(step);
-        if state.tables.added_kind(scope) != Some(AddedKind::Race) || !state.is_held(scope) {
+        if releases.last().is_some_and(|last| !shares_turn(state, &last.step, step)) {
             break;
         }
+        releases.push(ResultReleased { step: step.clone() });
     }
     releases
+}
+
+/// The winner of a finished race runs no code. The effects of a fan-out would each cost a commit.
+fn shares_turn(state: &RunState, step: &str, next: &str) -> bool {
+    let scope = key::parent(step);
+    if state.tables.added_kind(scope) == Some(AddedKind::Race) {
+        return state.is_held(scope);
+    }
+    let is_effect = |key| state.tables.added_kind(key).is_some_and(AddedKind::is_effect);
+    scope == key::parent(next) && name_of(step) == name_of(next) && is_effect(step) && is_effect(next)
 }
 
 /// The held results of the block whose end has kept `step` from being added. Only they tell the code about that.
@@ -84,19 +92,13 @@ impl Run {
     ) -> Vec<T> {
         let state = self.state();
         let is_ordered = state.head.unconsumed_signals > 0 && state.tables.orders_results();
-        let Some(own) = new_step(state, entry).filter(|_| is_ordered) else { return Vec::new() };
-        let scope = key::parent(&own.step);
-        let is_race = state.tables.added_kind(scope) == Some(AddedKind::Race);
+        let Some(own) = new_branch(state, entry).filter(|_| is_ordered) else { return Vec::new() };
         let Some(own_spec) = waiting_spec(own) else { return Vec::new() };
-        // Outside a race, a timer only has to be held before the wait empties the buffer.
-        let competes = |other: &&StepAdded| {
-            is_race && key::parent(&other.step) == scope
-                || own_spec.kind == AddedKind::Await && other.spec.as_str().contains("sleep_until")
-        };
+        let competes = |other: &&StepAdded| key::parent(&other.step) == key::parent(&own.step);
         let mut own_position = None;
         let mut earlier = Vec::new();
         for item in later {
-            let other = entry_of(&item).and_then(|entry| new_step(state, entry)).filter(competes);
+            let other = entry_of(&item).and_then(|entry| new_branch(state, entry)).filter(competes);
             let Some(spec) = other.and_then(waiting_spec) else { continue };
             let Some(limit) = *own_position.get_or_insert_with(|| ready_at(state, &own_spec)) else { break };
             earlier.extend(ready_at(state, &spec).filter(|position| *position < limit).map(|it| (it, item)));
@@ -106,13 +108,12 @@ impl Run {
     }
 }
 
-/// The step that an entry would add now.
-fn new_step<'e>(state: &RunState, entry: &'e FunctionEntry) -> Option<&'e StepAdded> {
+/// The direct step of an undecided race that an entry would add now.
+fn new_branch<'e>(state: &RunState, entry: &'e FunctionEntry) -> Option<&'e StepAdded> {
     let FunctionEntry::Add(added) = entry else { return None };
     let scope = key::parent(&added.step);
-    let is_open = function_of(&added.step) == Some(scope)
-        || state.unit(scope).is_some_and(|unit| unit.status == Status::Open) && state.closing(scope).is_none();
-    (is_open && state.tables.added_step(&added.step).is_none()).then_some(added)
+    let is_open_race = state.tables.added_kind(scope) == Some(AddedKind::Race) && state.closing(scope).is_none();
+    (is_open_race && state.tables.added_step(&added.step).is_none()).then_some(added)
 }
 
 /// The spec of a wait without a key, or of a `sleep_until`.
@@ -128,5 +129,5 @@ fn ready_at(state: &RunState, spec: &StepSpec) -> Option<Position> {
         return buffered.find(|(_, signal)| signal.signal == spec.target).map(|(seq, _)| Position::at(*seq));
     }
     // Without a later signal, a timer is either not due or follows all signals.
-    Some(state.tables.position_of_timer(spec).unwrap_or(Position::at(state.head.seq + 1)))
+    Some(state.tables.position_of_time(spec.due_ms(0)?).unwrap_or(Position::at(state.head.seq + 1)))
 }

@@ -56,13 +56,13 @@ pub struct CarriedSignal {
 }
 
 impl CarriedSignal {
-    pub(super) fn record(&self, context: &mut CommandContext<'_>) {
+    fn record(&self, arrived_at_ms: Option<u64>, context: &mut CommandContext<'_>) {
         let Self { signal, payload, dedup_id } = self.clone();
         // Fill in the payload's defaults. A signal sent with the start request has been validated, but has no defaults
         // yet.
         let contract = context.definition().signals.get(&signal).map(|it| it.with_rules(context.run.rules()));
         let payload = contract.and_then(|contract| contract.accept(payload.clone()).ok()).unwrap_or(payload);
-        context.emit(SignalReceived { signal, payload, dedup_id });
+        context.emit(SignalReceived { signal, payload, dedup_id, arrived_at_ms });
     }
 }
 
@@ -143,19 +143,25 @@ pub struct StartRun {
     pub kept: Vec<Event>,
     /// True for a rerun, which keeps the priority and the fairness key of its origin even if they are unset.
     pub is_rerun: bool,
+    /// The times at which the carried signals arrived. It is empty if those do not matter.
+    pub arrivals_ms: Vec<Option<u64>>,
 }
 
 impl StartRun {
     /// Starts a run at once, under the current rules.
     #[must_use]
     pub fn new(start: Start) -> Self {
-        Self { start, rules: NEWEST_RULES, at_ms: None, kept: Vec::new(), is_rerun: false }
+        Self { start, rules: NEWEST_RULES, at_ms: None, kept: Vec::new(), is_rerun: false, arrivals_ms: Vec::new() }
     }
 
     /// Starts the run that follows a `continue_as_new`. See [`Start::next_run`].
     #[must_use]
     pub fn next_run(ended: &RunState) -> Self {
-        Self::new(Start::next_run(ended))
+        Self { arrivals_ms: ended.arrivals_of_buffer(), ..Self::new(Start::next_run(ended)) }
+    }
+
+    pub(super) fn record_carried(&self, index: usize, context: &mut CommandContext<'_>) {
+        self.start.carried[index].record(self.arrivals_ms.get(index).copied().flatten(), context);
     }
 
     /// The run's first event, without the input's defaults and the attributes.
@@ -231,7 +237,7 @@ impl StartRun {
             .iter()
             .try_for_each(|carried| super::signal::require_unkeyed(&definition, &carried.signal))?;
         context.emit(WorkflowCreated { input, attributes, ..self.event(context) });
-        self.start.carried.iter().for_each(|carried| carried.record(context));
+        (0..self.start.carried.len()).for_each(|index| self.record_carried(index, context));
         self.kept.into_iter().for_each(|event| context.emit(event));
         if start_ms > context.now_ms || context.run.needs_admission {
             context.emit(TimerStarted { step: START_TIMER.into(), fire_at_ms: start_ms });

@@ -17,6 +17,9 @@ impl Walk<'_> {
     /// Decides an `await` step.
     pub(super) fn wait(&mut self, key: &Key, wait: &Await) -> WalkResult {
         let unit = self.unit(key);
+        if let (true, Some(unit)) = (self.decide_earlier_steps(key)?, unit) {
+            return self.wait_timed_out(key, unit, wait);
+        }
         if let Some(unit) = unit
             && let Some(last) = unit.taken.last()
             && or_fail!(self, key, self.is_satisfied(key, unit, wait))

@@ -92,7 +92,7 @@ pub(crate) struct StepSpec {
     pub kept_abandoned: Option<Abandoned>,
     execution: Option<String>,
     pub key: Option<String>,
-    pub ms: Option<u64>,
+    ms: Option<u64>,
     language: Option<String>,
     timeout_ms: Option<u64>,
     queue_timeout_ms: Option<u64>,
@@ -163,6 +163,16 @@ impl StepSpec {
     /// True for the record of a late step that the code has skipped.
     pub(crate) fn is_skipped(&self) -> bool {
         self.kind == AddedKind::Value && self.digest == "skipped"
+    }
+
+    /// The time at which a sleep ends, or a wait times out.
+    pub(crate) fn due_ms(&self, started_at_ms: u64) -> Option<u64> {
+        match self.kind {
+            AddedKind::SleepUntil => self.ms,
+            AddedKind::Sleep => Some(started_at_ms.saturating_add(self.ms?)),
+            AddedKind::Await => Some(started_at_ms.saturating_add(self.timeout_ms?)),
+            _ => None,
+        }
     }
 
     fn is_built_in(&self) -> bool {

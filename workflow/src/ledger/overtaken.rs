@@ -10,6 +10,7 @@ use crate::event::Seq;
 use crate::event::working::Event;
 use crate::function::is_added;
 use crate::function::spec::StepSpec;
+use crate::key::Key;
 
 /// The period in which a run has waited for each signal name.
 #[derive(Clone, Debug, Default)]
@@ -22,6 +23,15 @@ pub(super) struct AwaitedNames {
     newest: HashMap<String, Seq>,
     /// The names of the signals that have gone back since a function added its last step.
     returned: HashSet<String>,
+    /// The running timers of functions, and those that have fired.
+    running: HashMap<Key, Timer>,
+    fired: Vec<Timer>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Timer {
+    started: Seq,
+    due_ms: u64,
 }
 
 impl AwaitedNames {
@@ -29,6 +39,10 @@ impl AwaitedNames {
         match event {
             Event::StepAdded(_) => self.returned.clear(),
             Event::SignalReturned(it) => self.returned.extend(signals.get(&it.signal_seq).map(|it| it.name.clone())),
+            Event::TimerStarted(it) if is_added(&it.step) => {
+                self.running.insert(it.step.clone(), Timer { started: seq, due_ms: it.fire_at_ms });
+            }
+            Event::TimerFired(it) => self.fired.extend(self.running.remove(&it.step)),
             _ => {}
         }
         let name = match event {
@@ -57,6 +71,15 @@ impl AwaitedNames {
             }
         }
         backlog
+    }
+
+    /// The signals that came in time for a timer which ran while the code took others of their name.
+    pub(super) fn timed_out(&self, signals: &BTreeMap<Seq, Signal>) -> impl Iterator<Item = Seq> {
+        let due_ms = |last: Seq| self.fired.iter().filter(|it| it.started < last).map(|it| it.due_ms).max();
+        let limits: HashMap<_, _> = self.last.iter().map(|(name, last)| (name, due_ms(*last))).collect();
+        let left = signals.iter().filter(|(_, signal)| signal.receiver.is_none());
+        left.filter(move |(_, it)| limits.get(&it.name).is_some_and(|limit| Some(it.received_at_ms) <= *limit))
+            .map(|(seq, _)| *seq)
     }
 
     /// The overtaken signals, each with the name of a later one that a function has taken. A signal is only a surplus

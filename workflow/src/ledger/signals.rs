@@ -82,9 +82,8 @@ impl LedgerFold {
         if self.status != RunStatus::Completed {
             return HashMap::new();
         }
-        let backlog = self.awaited.backlog(&self.signals).into_iter();
-        let backlog =
-            backlog.map(|seq| (seq, "because the function returned before its listener got to it".to_owned()));
+        let backlog = self.awaited.backlog(&self.signals).into_iter().chain(self.awaited.timed_out(&self.signals));
+        let backlog = backlog.map(|seq| (seq, "because the function returned before its code got to it".to_owned()));
         let overtaken = self.awaited.overtaken(&self.signals).into_iter();
         backlog.chain(overtaken.map(|(seq, later)| (seq, format!("but a later {later} was")))).collect()
     }

@@ -14,8 +14,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::event::working::{Event, Recorded};
 use crate::event::{CloseReason, Seq};
-use crate::function::spec::{AddedKind, StepSpec};
-use crate::function::{STEP_CANCELLED, activation_key, function_of, is_added};
+use crate::function::spec::AddedKind;
+use crate::function::{STEP_CANCELLED, activation_key, function_of, is_added, is_internal};
 use crate::key::{self, Key};
 use crate::state::envelope::HasPayloads;
 use crate::state::run_state::{NewerTables, RunState};
@@ -23,6 +23,8 @@ use crate::state::{Execution, Status, Unit};
 
 /// The key of the first row of `arrivals`. Only a run that has it holds results.
 const ORDERED_SINCE: &str = "";
+/// The key of a further row before those of the signals.
+const LAST_RESUME: &str = "-resume";
 
 /// A place in the history. Even values are events, and odd ones lie between two events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -42,18 +44,12 @@ impl Position {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct HeldResult {
     position: Position,
-    /// Sequence number of the result. `None` between a wait's `SignalConsumed` and its result.
-    done: Option<Seq>,
+    /// Sequence number of the result.
+    done: Seq,
     /// Sequence number of its `ResultReleased`.
     release: Option<Seq>,
     /// True for a timer that ends its race only at its release.
     is_deferred: bool,
-}
-
-impl HeldResult {
-    fn new(position: Position) -> Self {
-        Self { position, done: None, release: None, is_deferred: false }
-    }
 }
 
 impl HasPayloads for HeldResult {}
@@ -70,6 +66,11 @@ impl NewerTables {
     /// False for a run under older rules than 3, and for one whose functions await no signal.
     pub(crate) fn orders_results(&self) -> bool {
         self.arrivals.contains(ORDERED_SINCE)
+    }
+
+    /// The sequence number of the last `WorkflowResumed` in a run that orders results.
+    pub(crate) fn last_resume(&self) -> Option<Seq> {
+        self.arrivals.get(LAST_RESUME).copied()
     }
 
     /// The sequence number under which the code gets the result of a step. `None` if it has none, or that is held.
@@ -98,7 +99,7 @@ impl NewerTables {
     /// A cancel or a redrive may have taken back the result of a row.
     fn held_row(&self, step: &str, unit: &Unit) -> Option<&HeldResult> {
         let done = unit.done.filter(|_| self.orders_results())?;
-        self.held_results.get(step).filter(|row| row.done == Some(done))
+        self.held_results.get(step).filter(|row| row.done == done)
     }
 
     /// The steps whose results are held, in the order of their release.
@@ -112,9 +113,9 @@ impl NewerTables {
         state.head.unconsumed_signals > 0 && self.orders_results() || self.held_steps(function).next().is_some()
     }
 
-    /// The position of the time of a `sleep_until`, if a signal has arrived since.
-    pub(crate) fn position_of_timer(&self, spec: &StepSpec) -> Option<Position> {
-        let next = self.arrivals.key_after("", &arrival_key(spec.ms?))?;
+    /// The position of a time, if a signal has arrived since.
+    pub(crate) fn position_of_time(&self, at_ms: u64) -> Option<Position> {
+        let next = self.arrivals.key_after("", &arrival_key(at_ms))?;
         self.arrivals.get(&next).copied().map(Position::before)
     }
 }
@@ -131,20 +132,29 @@ impl RunState {
         row.release.is_none().then_some(row.position)
     }
 
+    /// The time at which each signal in the buffer arrived. Empty if the run does not order results.
+    pub(crate) fn arrivals_of_buffer(&self) -> Vec<Option<u64>> {
+        if self.head.unconsumed_signals == 0 || !self.tables.orders_results() {
+            return Vec::new();
+        }
+        let rows = self.tables.arrivals.iter();
+        let firsts = Vec::from_iter(rows.filter_map(|(key, seq)| Some((*seq, key.parse::<u64>().ok()?))));
+        let arrival = |seq| firsts[..firsts.partition_point(|(first, _)| *first <= seq)].last().map(|(_, ms)| *ms);
+        self.signals.iter().map(|(seq, _)| arrival(*seq)).collect()
+    }
+
     /// Applies an event, after it was applied to the units.
     pub(super) fn evolve_result_order(&mut self, recorded: &Recorded) {
         match &recorded.event {
             Event::StepScheduled(event) if event.orders_results == Some(true) => {
                 self.tables.arrivals.insert(ORDERED_SINCE.into(), recorded.seq);
             }
-            Event::SignalReceived(_) if self.tables.orders_results() => {
-                self.tables.arrivals.entry(&arrival_key(recorded.timestamp_ms), || recorded.seq);
+            Event::SignalReceived(event) if event.arrived_at_ms.is_some() || self.tables.orders_results() => {
+                let at_ms = event.arrived_at_ms.unwrap_or(recorded.timestamp_ms);
+                self.tables.arrivals.entry(&arrival_key(at_ms), || recorded.seq);
             }
-            Event::SignalConsumed(event) if is_added(&event.step) => {
-                if function_of(&event.step).is_some_and(|function| self.tables.holds_results(self, function)) {
-                    let row = HeldResult::new(Position::at(event.signal_seq));
-                    self.tables.held_results.insert(event.step.clone(), row);
-                }
+            Event::WorkflowResumed(_) if self.tables.orders_results() => {
+                self.tables.arrivals.insert(LAST_RESUME.into(), recorded.seq);
             }
             Event::ResultReleased(event) => self.release(&event.step, recorded.seq),
             // The code must never get that result, nor those of the races that have it as their value.
@@ -165,13 +175,17 @@ impl RunState {
     pub(super) fn hold(&mut self, step: &Key, seq: Seq) -> bool {
         let Some(function) = function_of(step).filter(|_| self.tables.orders_results()) else { return false };
         let is_deferred = self.is_timer_beside_blocks(step);
-        let must_wait = self.tables.holds_results(self, function)
+        // Later entries of the same update may add an overdue timer, or return an older signal.
+        let taken = self.tables.taken_signals.get(step);
+        let was_buffered = taken.zip(self.unit(step)).is_some_and(|(taken, wait)| taken.seq < wait.since);
+        let must_wait = was_buffered
+            || self.tables.holds_results(self, function)
             || is_deferred && self.tables.taken_signals.under(key::parent(step)).next().is_some();
         if !must_wait || self.is_parked_without_news(function) {
             return false;
         }
         let Some(position) = self.position(step, seq) else { return false };
-        let row = HeldResult { done: Some(seq), is_deferred, ..HeldResult::new(position) };
+        let row = HeldResult { position, done: seq, release: None, is_deferred };
         self.tables.held_results.insert(step.clone(), row);
         self.tables.release_queue.insert(queue_key(function, position, seq), step.clone());
         true
@@ -187,7 +201,7 @@ impl RunState {
 
     fn dequeue_if_taken_back(&mut self, step: &Key) {
         let row = (is_added(step) && self.tables.orders_results()).then(|| self.tables.held_results.get(step));
-        let Some(done) = row.flatten().and_then(|row| row.done) else { return };
+        let Some(done) = row.flatten().map(|row| row.done) else { return };
         if self.unit(step).is_none_or(|unit| unit.done != Some(done)) {
             self.dequeue(step);
             self.tables.held_results.remove(step);
@@ -195,7 +209,7 @@ impl RunState {
     }
 
     fn dequeue(&mut self, step: &str) {
-        if let (Some(function), Some(&HeldResult { position, done: Some(done), .. })) =
+        if let (Some(function), Some(&HeldResult { position, done, .. })) =
             (function_of(step), self.tables.held_results.get(step))
         {
             self.tables.release_queue.remove(&queue_key(function, position, done));
@@ -216,7 +230,8 @@ impl RunState {
 
     /// Such code is blocked, so its next result can overtake nothing.
     fn is_parked_without_news(&self, function: &str) -> bool {
-        let Some(row) = self.tables.functions.get(function) else { return false };
+        // In a pause, an open wait has yet to take its signal.
+        let Some(row) = self.tables.functions.get(function).filter(|_| !self.head.paused) else { return false };
         let activation = self.unit(&activation_key(function, row.activation));
         activation.is_some_and(|unit| unit.status == Status::Succeeded && unit.done > Some(row.last_result))
             && self.tables.held_steps(function).next().is_none()
@@ -226,23 +241,24 @@ impl RunState {
     fn position(&self, step: &str, seq: Seq) -> Option<Position> {
         let spec = &self.tables.compiled_step(step)?.spec;
         let own = Position::at(seq);
-        let is_cancelled = self.unit(step)?.error.as_ref().is_some_and(|error| error.code == STEP_CANCELLED);
+        let unit = self.unit(step)?;
+        let is_cancelled = unit.error.as_ref().is_some_and(|error| error.code == STEP_CANCELLED);
         let has_expired = self.closing(step).is_some_and(|closing| closing.reason == CloseReason::DeadlineFailed);
         if spec.kind.is_effect() || has_expired || self.undo_lists.contains(step) {
             return Some(own);
         }
         match spec.kind {
             _ if is_cancelled => None,
-            AddedKind::Await => {
-                let consumed = self.tables.held_results.get(step).filter(|row| row.done.is_none());
-                Some(consumed.map_or(own, |row| row.position))
+            AddedKind::Await if unit.status == Status::Succeeded => {
+                Some(self.tables.taken_signals.get(step).map_or(own, |taken| Position::at(taken.seq)))
             }
-            AddedKind::SleepUntil => Some(self.tables.position_of_timer(spec).unwrap_or(own)),
+            AddedKind::Await | AddedKind::Sleep | AddedKind::SleepUntil => {
+                let due = spec.due_ms(unit.started_at_ms).and_then(|at_ms| self.tables.position_of_time(at_ms));
+                Some(due.unwrap_or(own))
+            }
             // A clock reading follows all that has happened before the time that it shows.
-            AddedKind::Value if !spec.is_skipped() => Some(own),
-            AddedKind::Sleep | AddedKind::Task | AddedKind::Inline | AddedKind::Workflow | AddedKind::Signal => {
-                Some(own)
-            }
+            AddedKind::Value if !spec.is_skipped() && !is_internal(step) => Some(own),
+            AddedKind::Task | AddedKind::Inline | AddedKind::Workflow | AddedKind::Signal => Some(own),
             AddedKind::Race => self.held_position(&self.tables.winner(self, step)?.1),
             AddedKind::Value
             | AddedKind::Publish

@@ -16,7 +16,7 @@ use crate::state::{Execution, Signal, Status, Unit};
 /// The parts of a signal that its wait's unit lacks.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct TakenSignal {
-    seq: Seq,
+    pub(crate) seq: Seq,
     dedup_id: Option<String>,
 }
 

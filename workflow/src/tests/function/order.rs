@@ -1,8 +1,8 @@
 //! Code that is behind gets signals and other results in the order of the history.
 
 use super::*;
-use crate::command::TimerDue;
 use crate::command::release::ReleaseNext;
+use crate::command::{Pause, Resume, TimerDue};
 use crate::ledger::LedgerFold;
 
 const VOTE: &str = r#"{"kind":"await","target":"go"}"#;
@@ -199,4 +199,70 @@ fn backlog_of_a_listener_is_an_open_item_but_a_repeated_signal_is_not() {
         run.update_after(seen, FunctionEntry::Return("main".into(), json("1")));
         assert_eq!(LedgerFold::of(&run.history).finish(&[], None, &|_| false).open_items().count(), items);
     }
+}
+
+#[test]
+fn signal_that_a_timer_has_cut_off_is_an_open_item_but_a_late_one_is_not() {
+    let mut run = activated();
+    run.request(&[("end@1", SLEEP), ("vote@1", VOTE)]).signal("go", "1").signal("go", "2");
+    run.request(&[("count@1", TASK)]).after_ms(6).handle(TimerDue { timer: "main.end@1" });
+    run.signal("go", "3").request(&[]).succeed("main.count@1", "0").returns("main", "1");
+    let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
+    assert_eq!(ledger.open_items().count(), 1);
+}
+
+#[test]
+fn value_of_an_sdk_is_never_held() {
+    let mut run = activated();
+    run.signal("go", "1").add("main.defaults@g1", r#"{"kind":"value"}"#);
+    assert_eq!(run.received(), ["defaults@g1"]);
+}
+
+#[test]
+fn pause_does_not_change_the_order_of_a_signal_and_a_timer() {
+    let timed = r#"{"kind":"await","target":"go","timeout_ms":5}"#;
+    for (sent_ms, expected) in [(4, "vote"), (6, "end")] {
+        let after_pause = |steps: &[(&str, &str)]| {
+            let mut run = activated();
+            run.request(steps).handle(Pause);
+            run.after_ms(sent_ms).signal("go", "1").after_ms(9).handle(Resume);
+            run.request(&[]);
+            replay_migrated(run.run.definition(), &[], "x", &run.history).unwrap();
+            run
+        };
+        assert_eq!(after_pause(&[("vote@1", VOTE), ("end@1", SLEEP)]).received(), [format!("{expected}@1")]);
+        let raced = after_pause(&[("r@1", RACE), ("r@1.vote@1", VOTE), ("r@1.end@1", SLEEP)]);
+        assert!(raced.result_of("main.r@1").contains(expected));
+        assert_eq!(after_pause(&[("vote@1", timed)]).buffer().is_empty(), expected == "vote");
+    }
+}
+
+#[test]
+fn signal_that_goes_back_in_the_same_update_keeps_its_place() {
+    let mut run = with_two_signals();
+    run.request(&[("close@1", CLOSE)]).signal("close", "1").signal("go", "2");
+    run.update_after(0, adding("main.vote@1", VOTE, "null"));
+    run.update_after(0, FunctionEntry::Cancel("main.close@1".into())).request(&[("close@2", CLOSE)]);
+    assert_eq!(run.received(), ["close@1", "close@2"]);
+}
+
+#[test]
+fn results_of_a_fan_out_are_released_together() {
+    let mut run = activated();
+    run.request(&[("a@1", TASK), ("a@2", TASK), ("b@1", TASK)]).signal("go", "1");
+    run.succeed("main.a@2", "0").succeed("main.a@1", "0").succeed("main.b@1", "0");
+    assert_eq!(run.request(&[]).received(), ["a@2", "a@1"]);
+}
+
+#[test]
+fn carried_signals_keep_their_times() {
+    let mut first = activated();
+    let deadline = &until(first.now_ms + 5);
+    first.after_ms(5).signal("go", "1").after_ms(1).signal("go", "2");
+    first.update(adding("main.next@1", r#"{"kind":"continue_as_new"}"#, "{}"));
+    let mut run = TestRun::start_with(MAIN, "x", StartRun::next_run(first.run.state()));
+    run.now_ms = first.now_ms + 1;
+    run.dispatch("main.@1");
+    run.request(&[("bid@1", VOTE), ("end@1", deadline)]).request(&[("bid@2", VOTE)]);
+    assert_eq!(run.received(), ["bid@1", "end@1"]);
 }
