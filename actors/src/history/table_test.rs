@@ -89,7 +89,10 @@ const NEWER: &[(&str, &str)] = &[
     (r#""type":"SignalReceived","signal":"a","payload":7,"arrived_at_ms":5"#, "0108019a01080a01611201372005"),
     (r#""type":"ResultReleased","step":"f.a@1""#, "010801c202070a05662e614031"),
     (
-        r#""type":"StepScheduled","step":"a","attempt":1,"idempotency_key":"k","redelivery":false,"orders_results":true"#,
+        concat!(
+            r#""type":"StepScheduled","step":"a","attempt":1,"#,
+            r#""idempotency_key":"k","redelivery":false,"orders_results":true"#
+        ),
         "010801320a0a0161100122016b6001",
     ),
 ];

@@ -1,4 +1,4 @@
-//! The signals and timers of a function that have piled up during a pause take effect in the order of their times (L17).
+//! Decides the signals and timers that a pause has delayed in a function, in the order of their times (L17).
 
 use super::{Walk, WalkResult, next};
 use crate::event::Seq;

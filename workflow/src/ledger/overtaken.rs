@@ -59,7 +59,7 @@ impl AwaitedNames {
         self.last.extend(name.map(|name| (name, seq)));
     }
 
-    /// The signals that were in the buffer when a listener came back for more, but that the end of the run kept from it.
+    /// The signals that were in the buffer when a listener came back for more, and that it never got.
     pub(super) fn backlog(&self, signals: &BTreeMap<Seq, Signal>) -> HashSet<Seq> {
         let mut taken = HashSet::new();
         let mut backlog = HashSet::new();

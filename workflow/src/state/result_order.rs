@@ -1,8 +1,8 @@
 //! The order in which a function's code gets its results (L17).
 //!
 //! A signal has a result only once the code waits for it, so code that is behind would get later results first.
-//! Therefore results are *held* while the buffer has a signal. Whenever the code is blocked, it has added all waits that
-//! could take an older signal, and the held result with the earliest *position* is released.
+//! Therefore results are *held* while the buffer has a signal. Whenever the code is blocked, it has added all waits
+//! that could take an older signal, and the held result with the earliest *position* is released.
 //!
 //! ```text
 //! arrivals     vote 1   vote 2   timer
