@@ -7,6 +7,8 @@ use crate::event::working::{ResultReleased, StepAdded};
 use crate::function::spec::{AddedKind, StepSpec};
 use crate::function::{function_of, name_of};
 use crate::key::{self, Key};
+use crate::state::Status;
+use crate::state::function::awaited_signal;
 use crate::state::result_order::Position;
 use crate::state::run_state::RunState;
 
@@ -71,9 +73,14 @@ fn shares_turn(state: &RunState, step: &str, next: &str) -> bool {
     scope == key::parent(next) && name_of(step) == name_of(next) && is_effect(step) && is_effect(next)
 }
 
-/// The held results of the block whose end has kept `step` from being added. Only they tell the code about that.
+/// The held results of the block whose end has kept `step` from being added. Only they tell the code about that,
+/// which matters if it has got a signal in the block: without the step, that signal has gone back.
 pub(super) fn releases_of_ended_block(state: &RunState, step: &str) -> Vec<ResultReleased> {
     let Some((function, block)) = function_of(step).zip(state.outermost_closing(step)) else { return Vec::new() };
+    let mut waits = state.units.under(block).filter(|(_, unit)| awaited_signal(unit).is_some());
+    if !waits.any(|(wait, unit)| unit.status == Status::Succeeded && !state.is_held(wait)) {
+        return Vec::new();
+    }
     let inside = state.tables.held_steps(function).filter(|held| key::chain(held).any(|at| at == block));
     inside.map(|held| ResultReleased { step: held.clone() }).collect()
 }

@@ -125,9 +125,17 @@ fn scope_with_a_timely_signal_wins_although_the_timer_has_fired() {
 #[test]
 fn step_that_comes_too_late_for_its_race_releases_the_result_of_that_race() {
     let mut run = activated();
-    run.request(&[("r@1", RACE), ("r@1.a@1", SCOPE), ("r@1.pay@1", TASK)]).signal("go", "1");
-    run.succeed("main.r@1.pay@1", "0").add("main.r@1.a@1.vote@1", VOTE);
-    assert_eq!(run.received(), ["r@1.pay@1", "r@1"]);
+    run.request(&[("r@1", RACE), ("r@1.a@1", SCOPE), ("r@1.pay@1", TASK), ("r@1.a@1.vote@1", VOTE)]);
+    run.signal("go", "1").signal("go", "2").succeed("main.r@1.pay@1", "0").add("main.r@1.a@1.vote@2", VOTE);
+    assert_eq!(run.received(), ["r@1.a@1.vote@1", "r@1.pay@1", "r@1"]);
+}
+
+#[test]
+fn race_that_a_buffered_signal_has_won_waits_for_its_turn() {
+    let mut run = with_two_signals();
+    run.signal("go", "1").signal("close", "2");
+    run.request(&[("r@1", RACE), ("r@1.close@1", CLOSE), ("r@1.end@1", SLEEP), ("vote@1", VOTE)]);
+    assert_eq!(run.received(), ["vote@1"]);
 }
 
 #[test]
