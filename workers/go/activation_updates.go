@@ -120,7 +120,7 @@ func (a *activation) report(body returnedBody) {
 	}
 	a.entries = append(a.entries,
 		replay.Entry{Action: "complete", Token: d.token, Payload: r.output, Seen: a.replay.Seen()})
-	a.replay.Receive(&replay.Record{Step: key, Seq: a.cursor + 1, Payload: r.output})
+	a.replay.Receive(&replay.Record{Step: key, Seq: a.cursor + 1, Payload: r.output, IsLocal: true})
 }
 
 func (a *activation) demand() (count int, only []string) {

@@ -107,6 +107,8 @@ type Record struct {
 	Error   *StepError
 	// IsRevocable means that a cancel takes this result back, unless the code has seen it.
 	IsRevocable bool
+	// IsLocal means that the node has yet to record this result, so Seq only orders it.
+	IsLocal bool
 }
 
 // StepError is the error of a failed step.

@@ -274,7 +274,8 @@ func (r *Replay) deliver(step *Step, result *Record, isInserted bool) {
 	r.nodeReturnsSignals = r.nodeReturnsSignals || result.IsRevocable
 	// A late step is delivered before older results, which the code may still leave behind.
 	isEarly := isInserted || step.lateRoot != nil && !r.journal.isReplayed()
-	if !isEarly || !step.isSkipped && (step.spec.Kind == Await || step.spec.Kind.isBlock()) {
+	mayHoldSignal := !step.isSkipped && (step.spec.Kind == Await || step.spec.Kind.isBlock())
+	if !result.IsLocal && (!isEarly || mayHoldSignal) {
 		r.seen = max(r.seen, result.Seq)
 	}
 	r.late.onDelivery(step, result)

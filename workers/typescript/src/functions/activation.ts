@@ -204,7 +204,7 @@ export class Activation implements Runnable {
     }
     const payload = textOf(outcome.output);
     replay.entries.push({ action: "complete", token, payload, seen: replay.signals.seen });
-    replay.receive({ step: step.key, seq: this.#cursor + 1, payload });
+    replay.receive({ step: step.key, seq: this.#cursor + 1, payload, isLocal: true });
   }
 
   /** The inline steps that may start. During a replay, those are only the late ones. */

@@ -45,6 +45,8 @@ export interface StepRecord {
   finishedAtMs?: number;
   payload?: string;
   error?: { code: string; message: string; unknown: boolean };
+  /** The node has yet to record this result, so `seq` only orders it. */
+  isLocal?: boolean;
   /** A cancel takes this result back, unless the code has seen it. */
   isRevocable?: boolean;
 }

@@ -47,12 +47,13 @@ export class UnusedSignals {
     }
   }
 
-  onDelivery(step: Step, { seq, error, isRevocable }: StepRecord, { isInserted }: { isInserted: boolean }): void {
+  onDelivery(step: Step, result: StepRecord, { isInserted }: { isInserted: boolean }): void {
+    const { seq, error, isRevocable, isLocal } = result;
     const { kind, target } = step.spec;
     // A late step is delivered before older results, which the code may still leave behind.
     const isEarly = isInserted || (step.lateRoot && !this.replay.journal.isReplayed);
     const mayHoldSignal = !step.isSkipped && (kind === "await" || BLOCKS.includes(kind));
-    if (Number.isInteger(seq) && (mayHoldSignal || !isEarly)) this.seen = Math.max(this.seen, seq);
+    if (Number.isInteger(seq) && !isLocal && (mayHoldSignal || !isEarly)) this.seen = Math.max(this.seen, seq);
     this.nodeReturns ||= !!isRevocable;
     step.isDelivered = true;
     step.updateIgnored();
