@@ -6,6 +6,7 @@ from datetime import timedelta
 import pytest
 from function_support import event
 from orbit_sdk import Task, api
+from orbit_sdk._functions.check import check
 from test_function_signals import A, B, first_of
 
 REMOTE = Task("order.remote")
@@ -215,3 +216,17 @@ async def test_signals_that_a_slow_listener_leaves_are_listed(app, resume, wait)
     is_over.set()
     assert await result == [1]
     assert await open_items(app) == ["dropped_signal"] * 2
+
+
+async def test_check_replays_the_results_in_the_order_of_their_release(app):
+    async def code(_, ctx):
+        listen(ctx, A, items := [])
+        await ctx.wait_for_signal("close", B)
+        await ctx.call("count", REMOTE, len(items))
+
+    await leave(app, code)
+    await send(app, "aaab")
+    async with app.serve(code, A, B, REMOTE):
+        await event(app.execution, "StepAdded", "main.count@1")
+    function = app.worker().function(app.name, uses=app.uses(A, B, REMOTE))(code)
+    assert [it.reason async for it in check(app.client, [function])] == [""]

@@ -270,7 +270,7 @@ test("a return with an unhandled failure suspends before a listener's next step"
       await ctx.waitForSignal("wait", add);
       await ctx.step("apply", () => {});
     })();
-    await ctx.now();
+    await ctx.publish("started", true);
     void refuse();
   });
   await node.client.deploy(definition);

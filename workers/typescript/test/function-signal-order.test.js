@@ -1,6 +1,7 @@
 // Code that is behind gets signals and other results in the order in which they have arrived.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { check } from "../dist/src/functions/check.js";
 import { signalRef, taskRef } from "../dist/src/index.js";
 import { eventOf, sharedNode } from "./function-support.js";
 import { deferred, serve, version } from "./support.js";
@@ -186,4 +187,19 @@ test("signals are released while a body has the only slot", async (t) => {
   await eventOf(execution, "StepAdded", "main.seen@1");
   done.resolve();
   assert.deepEqual(await result, [1, 2, 3]);
+});
+
+test("a check replays the results in the order of their release", async (t) => {
+  const worker = node.worker();
+  const definition = worker.function("checked", { version, uses: [a, b, remote] }, async (_, ctx) => {
+    const items = await listenDuring(() => ctx.waitForSignal("close", b))(ctx);
+    await ctx.call("count", remote, items.length);
+  });
+  await node.client.deploy(definition);
+  const execution = await node.client.start("checked", null);
+  for (const name of "aaab") await execution.signal(name, 1);
+  serve(t, worker);
+  await eventOf(execution, "StepAdded", "main.count@1");
+  const { value } = await check(node.client, new Map([[`checked()@${version}`, definition]])).next();
+  assert.deepEqual(value, { executionId: execution.id, status: "compatible" });
 });

@@ -271,3 +271,18 @@ func TestASelectOverNewWaitsGetsTheSignalOfALoserFirst(t *testing.T) {
 		r.wantResult(1234)
 	})
 }
+
+func TestACheckReplaysTheResultsInTheOrderOfTheirRelease(t *testing.T) {
+	code := func(f *flow, _ int) (digits int, _ error) {
+		listenTo(f, "item", note, &digits, false)
+		orbit.Wait(f, "close", proceed).Get()
+		return orbit.Invoke(f, "count", remote, fmt.Sprint(digits)).Get()
+	}
+	x := newFixture(t)
+	r := x.leave(code, "")
+	r.send("note", 1, 2, 3)
+	r.send("proceed", 4)
+	x.release(code, orbit.Uses(remote))
+	r.await("StepAdded", "count")
+	equal(t, x.checkCode(code, orbit.Uses(remote)), "passed ")
+}

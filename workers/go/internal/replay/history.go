@@ -56,7 +56,7 @@ func NewHistory() *History {
 
 // Add takes the next event.
 func (h *History) Add(kind string, data []byte) error {
-	if kind != "WorkflowRedriven" && !strings.HasPrefix(kind, "Step") {
+	if kind != "WorkflowRedriven" && kind != "ResultReleased" && !strings.HasPrefix(kind, "Step") {
 		return nil
 	}
 	var e event
@@ -73,6 +73,10 @@ func (h *History) Add(kind string, data []byte) error {
 		h.onResult(&e)
 	case "StepClosing", "StepCancelled":
 		h.closed[e.Step] = true
+	case "ResultReleased":
+		if record := h.steps[e.Step]; record != nil {
+			record.Seq = e.Seq
+		}
 	case "WorkflowRedriven":
 		for _, key := range e.Steps {
 			if record := h.steps[key]; record != nil {

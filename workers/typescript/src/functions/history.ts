@@ -45,6 +45,7 @@ export class FunctionHistory {
     else if (type === "StepScheduled" && /\.@\d+$/.test(step)) this.#onActivation(parentOf(step), event);
     else if (["StepSucceeded", "StepFailed", "StepSkipped"].includes(type)) this.#onResult(step, event);
     else if (type === "StepClosing" || type === "StepCancelled") this.#closed.add(step);
+    else if (type === "ResultReleased") this.#steps.get(step)!.seq = event.seq;
     else if (type === "WorkflowRedriven") {
       for (const key of event.steps ?? []) {
         const record = this.#steps.get(key);

@@ -44,6 +44,8 @@ class History:
             self._open.discard(key)
         elif kind in ("StepSucceeded", "StepSkipped") or (kind == "StepFailed" and "#" not in segment):
             self._resolve(key, event)
+        elif kind == "ResultReleased":
+            self._results[key].seq = event["seq"]
         elif kind == "WorkflowRedriven":
             for step in event["steps"]:
                 self._results.pop(step, None)
