@@ -14,7 +14,6 @@ mod collected;
 mod effects;
 mod fold;
 mod note;
-mod overtaken;
 mod scopes;
 mod signals;
 mod trigger;

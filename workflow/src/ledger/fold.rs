@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 
 use super::collected::CollectedSignals;
-use super::overtaken::AwaitedNames;
 use super::scopes::Scopes;
 use super::signals::is_redelivery;
 use super::stored_notes;
@@ -87,7 +86,8 @@ pub struct LedgerFold {
     pub(super) undos: BTreeMap<Key, Undo>,
     pub(super) signals: BTreeMap<Seq, Signal>,
     pub(super) collected: CollectedSignals,
-    pub(super) awaited: AwaitedNames,
+    /// True if a function of the run awaits signals, under rules 3.
+    pub(super) has_listening_function: bool,
     pub(super) scopes: Scopes,
     /// The end handlers that were started after a failure, a cancel or a timeout.
     pub(super) failure_handlers: Vec<Key>,
@@ -119,7 +119,6 @@ impl LedgerFold {
         }
         self.apply_to_run(&recorded.event);
         self.collected.apply(&recorded.event, recorded.seq);
-        self.awaited.apply(&recorded.event, recorded.seq, &self.signals);
         self.scopes.apply(&recorded.event, recorded.seq, recorded.timestamp_ms);
     }
 
@@ -194,6 +193,7 @@ impl LedgerFold {
     fn apply_to_run(&mut self, event: &Event) {
         match event {
             Event::WorkflowStarted(_) => self.has_started = true,
+            Event::StepScheduled(event) => self.has_listening_function |= event.orders_results == Some(true),
             Event::CancelRequested(event) => {
                 self.is_forced |= event.force;
                 self.is_cancelled_by_limit |= is_by_limit(&event.reason);

@@ -1,11 +1,8 @@
 //! The state of each signal, and the items of those that were dropped.
 
-use std::collections::HashMap;
-
 use super::fold::{LedgerFold, Moment};
 use super::scopes::Stop;
 use super::{Item, ItemKind, Ledger, SignalRow, SignalState};
-use crate::event::Seq;
 use crate::key::{self, Key, ROOT};
 use crate::state::RunStatus;
 
@@ -18,7 +15,7 @@ pub(super) fn is_redelivery(dedup_id: Option<&str>) -> bool {
 
 impl LedgerFold {
     pub(super) fn add_signals(&self, ledger: &mut Ledger) {
-        let mut unserved = self.unserved_signals();
+        let lists_buffer = self.has_listening_function && self.status == RunStatus::Completed;
         for (&seq, signal) in &self.signals {
             let stop = signal.receiver.as_deref().and_then(|receiver| self.stop_around(receiver));
             let is_stopped = |scope: &str| self.scopes.stop_of(scope).is_some();
@@ -62,10 +59,13 @@ impl LedgerFold {
                     let item = Item::new(ItemKind::DroppedSignal, &Key::root(), since, message);
                     ledger.items.push(Item { signal: Some(seq), ..item });
                 }
-                None => ledger.items.extend(unserved.remove(&seq).map(|reason| {
-                    let message = format!("The signal {} was not taken, {reason}", signal.name);
-                    Item { signal: Some(seq), ..Item::new(ItemKind::DroppedSignal, &Key::root(), self.last, message) }
-                })),
+                // Its sender was told that it was accepted, and no rule can tell whether the code still wanted it.
+                None if lists_buffer && state == SignalState::Buffered => {
+                    let message = format!("The signal {} was accepted, but the function ended without it", signal.name);
+                    let item = Item::new(ItemKind::DroppedSignal, &Key::root(), self.last, message);
+                    ledger.items.push(Item { signal: Some(seq), ..item });
+                }
+                None => {}
             }
             ledger.signals.push(SignalRow {
                 seq,
@@ -75,17 +75,6 @@ impl LedgerFold {
                 received_at_ms: signal.received_at_ms,
             });
         }
-    }
-
-    /// The signals that a completed function should have taken, each with the end of its message.
-    fn unserved_signals(&self) -> HashMap<Seq, String> {
-        if self.status != RunStatus::Completed {
-            return HashMap::new();
-        }
-        let backlog = self.awaited.backlog(&self.signals).into_iter().chain(self.awaited.timed_out(&self.signals));
-        let backlog = backlog.map(|seq| (seq, "because the function returned before its code got to it".to_owned()));
-        let overtaken = self.awaited.overtaken(&self.signals).into_iter();
-        backlog.chain(overtaken.map(|(seq, later)| (seq, format!("but a later {later} was")))).collect()
     }
 
     /// The innermost stop of `receiver` or a scope around it. It is final once any scope outside has gone on.

@@ -118,9 +118,6 @@ func (r *Replay) end(step *Step, entry Entry) {
 	default:
 		r.cancelWaits(step)
 	}
-	if step == r.root && entry.Action == "return" && r.nodeReturnsSignals {
-		r.keepWaits()
-	}
 	entry.Step = step.key
 	r.push(step, entry)
 	if len(step.block.counts) == 0 && step.isNew {

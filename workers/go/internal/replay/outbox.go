@@ -10,8 +10,6 @@ type outbox struct {
 type item struct {
 	step  *Step
 	entry Entry
-	// isLastWait marks the entries of a wait that was open when the function returned.
-	isLastWait bool
 }
 
 func (r *Replay) push(step *Step, entry Entry) { r.pushSeen(step, entry, r.seen) }
@@ -19,16 +17,7 @@ func (r *Replay) push(step *Step, entry Entry) { r.pushSeen(step, entry, r.seen)
 func (r *Replay) pushSeen(step *Step, entry Entry, seen uint64) {
 	if !step.isPast {
 		entry.Seen = seen
-		r.outbox.withheld = append(r.outbox.withheld, item{step: step, entry: entry})
-	}
-}
-
-// keepWaits precedes the function's return. The open waits show the node which signals the listeners leave behind.
-func (r *Replay) keepWaits() {
-	for i, it := range r.outbox.withheld {
-		step := it.step
-		givesSignalBack := step.spec.Kind == Await && step.spec.Key == nil && step.retiredConsumer == ""
-		r.outbox.withheld[i].isLastWait = givesSignalBack && !step.isStopping && r.open.byKey[step.key] == step
+		r.outbox.withheld = append(r.outbox.withheld, item{step, entry})
 	}
 }
 
@@ -36,7 +25,7 @@ func (r *Replay) release() {
 	// A wait that the code has already left would only consume a signal.
 	left := map[*Step]bool{}
 	for _, it := range r.outbox.withheld {
-		if it.entry.Action == "add" && it.step.spec.Kind == Await && r.open.byKey[it.step.key] == nil && !it.isLastWait {
+		if it.entry.Action == "add" && it.step.spec.Kind == Await && r.open.byKey[it.step.key] == nil {
 			left[it.step] = true
 		}
 		if !left[it.step] {

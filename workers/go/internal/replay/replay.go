@@ -75,8 +75,6 @@ type Replay struct {
 	// isRepeatedTurn means that the current turn has run before.
 	isRepeatedTurn bool
 	needsRestart   bool
-	// nodeReturnsSignals means that the node has shown that it returns the unused signals of this run.
-	nodeReturnsSignals bool
 
 	current       *coroutine
 	runnable      []*coroutine
@@ -141,7 +139,6 @@ func (r *Replay) load() (inner []*Record) {
 	for _, record := range inner {
 		if record.Spec.Kind == Await {
 			r.noteWait(record.Step)
-			r.nodeReturnsSignals = r.nodeReturnsSignals || record.Spec.ReturnsSignal
 		}
 	}
 	return inner
@@ -271,7 +268,6 @@ func (r *Replay) deliver(step *Step, result *Record, isInserted bool) {
 	}
 	r.remove(step)
 	step.isDelivered = true
-	r.nodeReturnsSignals = r.nodeReturnsSignals || result.IsRevocable
 	// A late step is delivered before older results, which the code may still leave behind.
 	isEarly := isInserted || step.lateRoot != nil && !r.journal.isReplayed()
 	mayHoldSignal := !step.isSkipped && (step.spec.Kind == Await || step.spec.Kind.isBlock())

@@ -121,11 +121,7 @@ export class Listeners {
 
   /** Takes the records inside finished blocks. */
   noteWaits(records: readonly StepRecord[]): void {
-    for (const record of records) {
-      const { kind, returns_signal } = specOf(record);
-      if (kind === "await") this.#noteWait(record.step);
-      this.replay.signals.nodeReturns ||= !!returns_signal;
-    }
+    for (const record of records) if (specOf(record).kind === "await") this.#noteWait(record.step);
   }
 
   /**

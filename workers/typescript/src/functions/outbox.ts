@@ -18,8 +18,6 @@ interface Item {
 
 export class Outbox {
   #withheld: Item[] = [];
-  /** The waits that are open at the function's return. They show the node which signals the listeners leave behind. */
-  #lastWaits = new Set<Step>();
 
   constructor(private readonly replay: Replay) {}
 
@@ -45,9 +43,6 @@ export class Outbox {
   push(step: Step, entry: Entry, before?: Step): void {
     if (step.isPast) return;
     if (entry.action !== "add" || !step.keepsSignal) entry.seen ??= this.replay.signals.seen;
-    if (entry.action === "return" && !step.parent && this.replay.signals.nodeReturns) {
-      this.#lastWaits = new Set(this.replay.open.filter(givesSignalBack));
-    }
     const index = before ? this.#withheld.findIndex((item) => item.step === before) : -1;
     this.#withheld.splice(index < 0 ? this.#withheld.length : index, 0, { entry, step });
   }
@@ -75,10 +70,7 @@ export class Outbox {
     const items = this.#withheld.splice(0);
     // A wait that the code has already left would only consume a signal.
     const isLeft = ({ entry, step }: Item): boolean =>
-      entry.action === "add" &&
-      step.spec.kind === "await" &&
-      !this.replay.open.get(step.key) &&
-      !this.#lastWaits.has(step);
+      entry.action === "add" && step.spec.kind === "await" && !this.replay.open.get(step.key);
     const left = new Set(items.filter(isLeft).map(({ step }) => step));
     for (const { entry, step } of items) if (!left.has(step)) this.#release(step, entry);
   }
@@ -132,8 +124,4 @@ export class Outbox {
     if (inserted && !lateRoot?.chain().some(({ key }) => inserted.has(key))) return false;
     return !!lateRoot && this.replay.journal.isReplayedBelow(lateRoot.key);
   }
-}
-
-function givesSignalBack({ spec, keepsSignal, isStopping, retiredConsumer }: Step): boolean {
-  return spec.kind === "await" && spec.key === undefined && !(keepsSignal || isStopping || retiredConsumer);
 }

@@ -29,8 +29,6 @@ export const COLLECTED = "collected";
 export class UnusedSignals {
   /** The `seq` of the last delivered result. */
   seen = 0;
-  /** The node has shown that it returns the signals of this run. */
-  nodeReturns = false;
   /** Waits that have lost a native race, each with a later wait whose signal it would take. */
   #rivals: [loser: Step, rival: Step][] = [];
 
@@ -54,7 +52,6 @@ export class UnusedSignals {
     const isEarly = isInserted || (step.lateRoot && !this.replay.journal.isReplayed);
     const mayHoldSignal = !step.isSkipped && (kind === "await" || BLOCKS.includes(kind));
     if (Number.isInteger(seq) && !isLocal && (mayHoldSignal || !isEarly)) this.seen = Math.max(this.seen, seq);
-    this.nodeReturns ||= !!isRevocable;
     step.isDelivered = true;
     step.updateIgnored();
     if (kind !== "await" || !step.isLoser) return;

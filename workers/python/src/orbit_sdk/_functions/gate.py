@@ -5,14 +5,14 @@
 """
 
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from .._gen import worker_pb2 as pb
 from .journal import BLOCKS, EFFECTS
 from .loop import Scope
 from .names import blocks_around
-from .signals import is_collected, is_competing
+from .signals import is_competing
 from .step import Request
 
 # Each costs a commit, so a larger group of waits goes at once.
@@ -42,12 +42,6 @@ class Gate:
         # True if a competing wait follows the outbox without a new result.
         self.has_next_wait = False
         self._queue: list[Pending] = []
-        self._last_waits: set[Request] = set()
-
-    def keep_waits(self, open_steps: Iterable[Request]) -> None:
-        """Precedes the function's return. These waits show the node which signals the listeners leave behind."""
-        waits = (it for it in open_steps if it.kind == "await")
-        self._last_waits = {it for it in waits if "key" not in it.spec and not is_collected(it)}
 
     def note_cancel(self, request: Request) -> None:
         if request.kind in (*EFFECTS, *BLOCKS):
@@ -60,7 +54,6 @@ class Gate:
         is_busy = bool(self._outbox or (self._queue and entries))
         queue, self._queue = [*self._queue, *entries], []
         waits = [it.request for it in queue if it.request and it.request.kind == "await"]
-        waits = [it for it in waits if it not in self._last_waits]
         # They could only consume a signal that nobody reads.
         dropped = {wait.key for wait in waits if wait.is_forgotten or self._is_void(wait.scope)}
         competing = {_competitor(wait) for wait in waits if wait.key not in dropped and is_competing(wait)}

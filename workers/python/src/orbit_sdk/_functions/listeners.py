@@ -102,8 +102,7 @@ class Listeners:
     def note_waits(self, steps: Iterable[pb.FunctionStep]) -> None:
         """Takes the steps of the finished blocks."""
         for step in steps:
-            if (spec := _json.parse(step.spec))["kind"] == "await":
-                self._replay.signals.node_returns |= "returns_signal" in spec
+            if _json.parse(step.spec)["kind"] == "await":
                 self._note_wait(step.step)
 
     def _note_wait(self, key: str) -> None:
@@ -197,8 +196,6 @@ class Listeners:
                 return False
             self._report_polls(scope)
             if entry := self._endings[scope].entry():
-                if scope is replay.root and entry.action == "return" and replay.signals.node_returns:
-                    replay.gate.keep_waits(replay.open.values())
                 replay.end(scope, entry)
         del self._endings[scope]
         return True

@@ -30,10 +30,10 @@ class Signals:
         # The waits whose signal had no effect.
         self._unused: dict[str, Request] = {}
         # True once the node has shown that it returns the signals of this run.
-        self.node_returns = False
+        self._node_returns = False
 
     def note_step(self, request: Request) -> None:
-        self.node_returns |= "returns_signal" in (request.recorded or ())
+        self._node_returns |= "returns_signal" in (request.recorded or ())
         if request.kind != "await":
             self._received.pop(request.scope.key, None)
 
@@ -49,7 +49,7 @@ class Signals:
 
     def note_result(self, result: pb.FunctionStep, request: Request | None) -> None:
         """Takes each result in its turn. `request` is None if the code no longer waits for it."""
-        self.node_returns |= result.is_revocable
+        self._node_returns |= result.is_revocable
         stopped = self.stopped.pop(result.step, None)
         if result.seq and not result.HasField("error_code"):
             if stopped:
@@ -76,7 +76,7 @@ class Signals:
         while scope and not scope.has_failed:
             scope = scope.parent
         is_stopped = scope is None or (wait.cancel_entry is not None and "key" not in wait.spec)
-        return is_stopped and ("returns_signal" in wait.recorded if wait.recorded else self.node_returns)
+        return is_stopped and ("returns_signal" in wait.recorded if wait.recorded else self._node_returns)
 
 
 def is_competing(wait: Request) -> bool:

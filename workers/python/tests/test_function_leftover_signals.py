@@ -1,4 +1,4 @@
-"""A function that completes past a signal which was sent earlier."""
+"""A function that completes with signals in its buffer."""
 
 import asyncio
 
@@ -11,14 +11,8 @@ async def with_close_first(_, ctx):
     return [await ctx.wait_for_signal("item", A)]
 
 
-async def in_sequence(_, ctx):
-    item = await ctx.wait_for_signal("item", A)
-    await ctx.wait_for_signal("close", B)
-    return [item]
-
-
 async def send_burst(app, code):
-    """Returns the result, and the messages of the open items. Only the last signal follows the closing one."""
+    """Returns the result, and the messages of the open items."""
     await park(app, code)
     for name, payload in [("a", 1), ("a", 2), ("a", 3), ("a", 4), ("b", 0), ("a", 5)]:
         await app.execution.signal(name, payload)
@@ -27,13 +21,10 @@ async def send_burst(app, code):
     return taken, [item.message for item in effects.ledgers[0].open_items]
 
 
-async def test_each_overtaken_signal_is_listed(app):
-    assert await send_burst(app, with_close_first) == ([1], ["The signal a was not taken, but a later b was"] * 3)
+async def test_each_leftover_signal_is_listed(app):
+    message = "The signal a was accepted, but the function ended without it"
+    assert await send_burst(app, with_close_first) == ([1], [message] * 4)
     listed = api.ListExecutionsRequest(workflow=app.name, problem="dropped_signal")
     async with asyncio.timeout(30):
         while not (await app.client.stub.ListExecutions(listed)).executions:
             await asyncio.sleep(0.02)
-
-
-async def test_surplus_signal_of_an_earlier_wait_is_not_listed(app):
-    assert await send_burst(app, in_sequence) == ([1], [])
