@@ -1,10 +1,11 @@
-//! Decides the signals and timers that a pause has delayed in a function, in the order of their times (L17).
+//! Decides the signals and timers of a function in the order of their times, although a pause has delayed them or a
+//! timer is late (L17).
 
 use super::{Walk, WalkResult, next};
 use crate::event::Seq;
 use crate::event::working::TimerFired;
+use crate::function::function_of;
 use crate::function::spec::AddedKind;
-use crate::function::{function_of, is_added};
 use crate::key::Key;
 use crate::state::Status;
 use crate::state::result_order::Position;
@@ -18,12 +19,17 @@ enum Cause {
 impl Walk<'_> {
     /// Decides the steps that were ready before the signal of `wait` arrived. Returns true if its own timeout was.
     pub(super) fn decide_earlier_steps(&mut self, wait: &Key) -> WalkResult<bool> {
-        let Some((function, resumed)) = function_of(wait).zip(self.tables.last_resume()) else { return Ok(false) };
-        let Some(own) = self.signal_of(wait).filter(|seq| *seq < resumed) else { return Ok(false) };
-        let open = self.state.units.unresolved_under(function).filter(|(key, unit)| {
-            matches!(unit.status, Status::Open | Status::Waiting) && is_added(key) && !self.is_stopped(key)
+        let Some(function) = function_of(wait).filter(|_| self.tables.orders_results()) else { return Ok(false) };
+        let Some(own) = self.signal_of(wait) else { return Ok(false) };
+        let mut open = Vec::from_iter(self.tables.due_steps(function, self.now_ms).cloned());
+        // Only a pause leaves other waits with their signals undecided.
+        if self.tables.last_resume().is_some_and(|resumed| own < resumed) {
+            open.extend(self.tables.open_waits.with_prefix(format!("{function}/")).map(|(_, step)| step.clone()));
+        }
+        open.retain(|key| {
+            self.unit(key).is_some_and(|it| matches!(it.status, Status::Open | Status::Waiting))
+                && !self.is_stopped(key)
         });
-        let open = Vec::from_iter(open.map(|(key, _)| key.clone()));
         let mut ready = Vec::new();
         for step in &open {
             ready.extend(self.signal_of(step).map(|seq| (Position::at(seq), Cause::Signal, step)));

@@ -73,6 +73,13 @@ impl NewerTables {
         self.arrivals.get(LAST_RESUME).copied()
     }
 
+    /// The sleeps and waits whose time has passed. A redrive may have restarted their timers.
+    pub(crate) fn due_steps(&self, function: &str, now_ms: u64) -> impl Iterator<Item = &Key> + use<'_> {
+        let end = format!("{function}/{:020}", now_ms.saturating_add(1));
+        let timed = self.timed_steps.with_prefix(format!("{function}/"));
+        timed.take_while(move |(key, _)| ***key < *end).map(|(_, step)| step)
+    }
+
     /// The sequence number under which the code gets the result of a step. `None` if it has none, or that is held.
     #[must_use]
     pub fn result_seq(&self, step: &str, unit: &Unit) -> Option<Seq> {
@@ -167,7 +174,26 @@ impl RunState {
                 let queued = Vec::from_iter(self.tables.release_queue.iter().map(|(_, step)| step.clone()));
                 queued.iter().for_each(|step| self.dequeue_if_taken_back(step));
             }
-            event => event.step().into_iter().for_each(|step| self.dequeue_if_taken_back(step)),
+            event => {
+                let Some(step) = event.step().filter(|step| is_added(step) && self.tables.orders_results()) else {
+                    return;
+                };
+                self.dequeue_if_taken_back(step);
+                self.index_timed_step(step);
+            }
+        }
+    }
+
+    fn index_timed_step(&mut self, step: &Key) {
+        let Some((function, unit)) = function_of(step).zip(self.unit(step)) else { return };
+        let Some(due_ms) = self.tables.compiled_step(step).and_then(|it| it.spec.due_ms(unit.started_at_ms)) else {
+            return;
+        };
+        let key = Key::from(format!("{function}/{due_ms:020}/{}", unit.since));
+        if unit.is_resolved() {
+            self.tables.timed_steps.remove(&key);
+        } else {
+            self.tables.timed_steps.insert(key, step.clone());
         }
     }
 
@@ -200,8 +226,7 @@ impl RunState {
     }
 
     fn dequeue_if_taken_back(&mut self, step: &Key) {
-        let row = (is_added(step) && self.tables.orders_results()).then(|| self.tables.held_results.get(step));
-        let Some(done) = row.flatten().map(|row| row.done) else { return };
+        let Some(done) = self.tables.held_results.get(step).map(|row| row.done) else { return };
         if self.unit(step).is_none_or(|unit| unit.done != Some(done)) {
             self.dequeue(step);
             self.tables.held_results.remove(step);

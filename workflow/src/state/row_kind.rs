@@ -92,4 +92,6 @@ row_kinds! {
     HeldResult = 26,
     /// The place of a held result in the order of release.
     ReleaseQueue = 27,
+    /// An open sleep, or an open wait with a timeout.
+    TimedStep = 28,
 }

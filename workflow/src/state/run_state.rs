@@ -81,6 +81,8 @@ newer_tables! {
     HeldResult => held_results: Table<HeldResult>,
     /// The steps whose results are held, by `FUNCTION/POSITION/SEQ`.
     ReleaseQueue => release_queue: Table<Key>,
+    /// The open sleeps and waits with a timeout by `FUNCTION/DUE/SEQ`, in a run that orders results.
+    TimedStep => timed_steps: Table<Key>,
 }
 
 impl HasPayloads for Seq {}

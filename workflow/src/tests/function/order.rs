@@ -196,27 +196,19 @@ fn rerun_keeps_the_order_in_which_the_code_got_its_results() {
 }
 
 #[test]
-fn backlog_of_a_listener_is_an_open_item_but_a_repeated_signal_is_not() {
-    for (waits_again, items) in [(true, 2), (false, 0)] {
-        let mut run = activated();
-        run.request(&[("vote@1", VOTE)]).signal("go", "1").signal("go", "2").signal("go", "3");
-        let seen = run.run.state().newest_cursor("main");
-        if waits_again {
-            run.request(&[("vote@2", VOTE)]);
-        }
-        run.update_after(seen, FunctionEntry::Return("main".into(), json("1")));
-        assert_eq!(LedgerFold::of(&run.history).finish(&[], None, &|_| false).open_items().count(), items);
-    }
+fn each_signal_that_a_completed_function_has_not_seen_is_an_open_item() {
+    let mut run = activated();
+    run.request(&[("vote@1", VOTE)]).signal("go", "1").request(&[("vote@2", VOTE)]);
+    let seen = run.run.state().newest_cursor("main");
+    run.signal("go", "2").signal("go", "3").update_after(seen, FunctionEntry::Return("main".into(), json("1")));
+    assert_eq!(LedgerFold::of(&run.history).finish(&[], None, &|_| false).open_items().count(), 2);
 }
 
 #[test]
-fn signal_that_a_timer_has_cut_off_is_an_open_item_but_a_late_one_is_not() {
+fn timer_that_is_late_still_precedes_a_signal_after_its_time() {
     let mut run = activated();
-    run.request(&[("end@1", SLEEP), ("vote@1", VOTE)]).signal("go", "1").signal("go", "2");
-    run.request(&[("count@1", TASK)]).after_ms(6).handle(TimerDue { timer: "main.end@1" });
-    run.signal("go", "3").request(&[]).succeed("main.count@1", "0").returns("main", "1");
-    let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
-    assert_eq!(ledger.open_items().count(), 1);
+    run.request(&[("r@1", RACE), ("r@1.vote@1", VOTE), ("r@1.end@1", SLEEP)]).after_ms(6).signal("go", "1");
+    assert_eq!(run.result_of("main.r@1"), r#"{"value":null,"winner":"end"}"#);
 }
 
 #[test]
