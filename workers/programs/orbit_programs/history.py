@@ -46,6 +46,8 @@ class Run:
     """By sequence number."""
     results: dict[str, Event] = field(default_factory=dict)
     """The last `StepSucceeded` of each step name."""
+    added_ms: dict[str, int] = field(default_factory=dict)
+    """The time of the last `StepAdded` of each step name."""
     reports: dict[str, int] = field(default_factory=dict)
     """The sequence number of each label."""
 
@@ -68,6 +70,7 @@ def read_runs(events: Sequence[Event]) -> list[Run]:
                 runs[-1].signals[event["seq"]] = Arrival(event["signal"], event["seq"], event["timestamp_ms"])
             case "StepAdded":
                 added[step] = event["seq"]
+                runs[-1].added_ms[name] = event["timestamp_ms"]
             case "SignalConsumed":
                 taking[step] = runs[-1].signals[event["signal_seq"]]
                 taking[step].takes.append(Take(int(re.sub(r"\D", "", name)), added[step], event["seq"]))

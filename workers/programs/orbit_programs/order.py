@@ -5,6 +5,7 @@ passed over no older one. A report of a count must have the signals before the r
 """
 
 from collections.abc import Iterator
+from math import inf
 
 from .history import Arrival, Run
 from .interpreter import Action, Expectation
@@ -49,8 +50,10 @@ def _counts(run: Run, action: Action) -> range | None:
     it = action.statement
     signals = [signal for signal in run.signals.values() if signal.name in it.signals]
     if it.form is Form.COUNT:
-        result = run.results[f"{action.label.rpartition('.')[2]}{it.id}"]
-        count = sum(signal.seq < result["seq"] for signal in signals)
+        name = f"{action.label.rpartition('.')[2]}{it.id}"
+        # A sleep ends at its time, even if its timer fires later.
+        due_ms = run.added_ms[name] + WINDOW_MS if name.startswith("nap") else inf
+        count = sum(signal.seq < run.results[name]["seq"] and signal.at_ms <= due_ms for signal in signals)
         return range(count, count + 1)
     if it.form is Form.DEADLINE:
         due_ms = run.results["now"]["timestamp_ms"] + WINDOW_MS

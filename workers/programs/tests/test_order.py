@@ -76,10 +76,23 @@ def test_select_passes_over_a_signal_only_while_other_code_holds_it(is_free):
 @pytest.mark.parametrize("count", [1, 2, 3])
 def test_count_has_the_signals_before_the_result_whenever_that_is_released(count):
     history = History()
+    history.add("StepAdded main.nap1@1")
     history.add("SignalReceived vote", "SignalReceived vote", "StepSucceeded main.nap1@1", "SignalReceived vote")
     history.add("ResultReleased main.nap1@1")
     history.report("0/1.nap", -count)
     assert history.is_in_order(statement("count", 1)) == (count == 2)
+
+
+@pytest.mark.parametrize("count", [0, 1, 2])
+def test_count_after_a_late_timer_has_only_the_signals_before_its_time(count):
+    history = History()
+    history.at_ms = 10
+    history.add("StepAdded main.nap1@1")
+    for history.at_ms in (50, 51):
+        history.receive("vote")
+    history.add("StepSucceeded main.nap1@1")
+    history.report("0/1.nap", -count)
+    assert history.is_in_order(statement("count", 1)) == (count == 1)
 
 
 @pytest.mark.parametrize("count", [0, 1, 2, 3])
