@@ -30,6 +30,10 @@ impl EngineCore {
         others.extend_from_slice(&chain.others);
         router.report_others(&mut report, &others, Some(except), may_read).await;
         report.warnings.extend(of_ancestors);
+        report.warnings.extend((context.forgotten_signals > 0).then(|| {
+            let count = context.forgotten_signals;
+            format!("the rerun does not get the signals that its repeated waits had taken ({count}); send them again")
+        }));
         Ok(report)
     }
 

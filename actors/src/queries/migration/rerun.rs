@@ -10,7 +10,7 @@ use workflow::command::Start;
 use workflow::event::Parent;
 use workflow::internal::CollectTree;
 use workflow::internal::working::{
-    AffectedWork, Recorded, RedriveOptions, Run, StartRun, plan_corrected_rerun, plan_rerun,
+    AffectedWork, Recorded, RedriveOptions, Run, StartRun, function_of, plan_corrected_rerun, plan_rerun,
 };
 use workflow::key::Key;
 use workflow::key::{self, COMPENSATE};
@@ -71,6 +71,9 @@ pub(crate) struct RerunContext {
     /// The kept units that have an open item.
     #[serde(default)]
     pub(crate) handed_over: Vec<String>,
+    /// The number of signals that a function took in waits which run again.
+    #[serde(default)]
+    pub(crate) forgotten_signals: usize,
 }
 
 impl ShardRead for PlanRerun {
@@ -113,7 +116,12 @@ impl ShardRead for PlanRerun {
                 shard.formats.allows(format::SAFE_RECOVERY)?;
             }
             let affected = AffectedWork::of_units(&run.facts(replica.now_ms()), &plan.repeated_units);
+            let of_functions = plan.repeated_units.iter().filter(|unit| function_of(unit).is_some());
             let context = RerunContext {
+                forgotten_signals: of_functions
+                    .filter_map(|unit| run.state().unit(unit))
+                    .map(|it| it.taken.len())
+                    .sum(),
                 last_seq: head.seq,
                 traceparent: head.traceparent.clone(),
                 schedule_id: head.schedule_id.clone(),

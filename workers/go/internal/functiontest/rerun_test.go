@@ -1,6 +1,7 @@
 package functiontest
 
 import (
+	"strings"
 	"testing"
 
 	"orbit-sdk/orbit"
@@ -29,4 +30,16 @@ func TestARerunKeepsAStepThatHasTheExecutionIDOnlyWithWas(t *testing.T) {
 	second.redrive()
 	second.wantRedriven(4)
 	x.wantEffects("ship ship")
+}
+
+func TestARerunWarnsOfTheSignalsThatItDoesNotGet(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t)
+	first := x.launch(func(f *flow, _ int) (int, error) { return orbit.Wait(f, "bid", note).Get() })
+	first.send("note", 7)
+	first.wantResult(7)
+	response, err := node.Client.Stub().RerunExecution(t.Context(),
+		&api.RerunExecutionRequest{ExecutionId: first.ID, FromStep: "bid"})
+	check(t, err)
+	contains(t, strings.Join(response.Warnings, "\n"), "its repeated waits had taken (1)")
 }
