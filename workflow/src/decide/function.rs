@@ -50,7 +50,8 @@ impl Walk<'_> {
             Err(fault) => return next(closing_failed(path, fault)),
         };
         let first = self.first_attempt(&activation_key(path, number));
-        let awaits_signals = self.function(path).is_some_and(|(_, contract)| !contract.uses.signals.is_empty());
+        let uses = self.function(path).map(|(_, contract)| &contract.uses);
+        let awaits_signals = uses.is_some_and(|uses| !uses.signals.is_empty() || !uses.keyed_signals.is_empty());
         let orders_results = (self.rules >= 3 && awaits_signals && !self.tables.orders_results()).then_some(true);
         next(StepScheduled { input, queue: self.activation_queue(path), orders_results, ..first })
     }

@@ -5,9 +5,17 @@ use super::facts::Facts;
 use super::position::Node;
 use crate::event::CloseReason;
 use crate::event::working::Event;
+use crate::function::spec::AddedKind;
 use crate::key::{self, ROOT};
 
 impl Facts<'_> {
+    /// True if the node is a race of a function that orders its results, or a direct step of one.
+    pub(super) fn is_in_added_race(&self, node: &Node) -> bool {
+        let Node::Unit(path) = node else { return false };
+        let is_race = |at: &str| self.tables.added_kind(at) == Some(AddedKind::Race);
+        key::chain(path).take(2).any(is_race) && self.tables.orders_results()
+    }
+
     /// True if the node is a block or `for` with `done_when`, or lies inside one.
     pub(super) fn is_in_race(&self, node: &Node) -> bool {
         let path = match node {
@@ -30,4 +38,9 @@ pub(super) fn is_outcome(event: &Event) -> bool {
         Event::StepClosing(closing) => matches!(closing.reason, CloseReason::Done | CloseReason::Failed),
         _ => false,
     }
+}
+
+/// Like [`is_outcome`], but a wait also takes its signal, after the timers that were due before it.
+pub(super) fn decides_added_race(event: &Event) -> bool {
+    is_outcome(event) || matches!(event, Event::SignalConsumed(_) | Event::TimerFired(_))
 }

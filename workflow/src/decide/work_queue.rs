@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::close::CloseProgress;
 use super::position::{Node, WalkPosition};
-use super::race::is_outcome;
+use super::race::{decides_added_race, is_outcome};
 use super::root::next_event_before_start;
 use super::undo::UndoProgress;
 use super::waiting::SignalMatcher;
@@ -105,8 +105,9 @@ impl WorkQueue {
     fn next_in_pause(&mut self, facts: Facts<'_>) -> Option<Event> {
         while let Some((_, node)) = self.nodes.first_key_value() {
             let node = node.clone();
-            let event = facts.is_in_race(&node).then(|| self.decide_at(facts, &node)).flatten();
-            if let Some(outcome) = event.filter(is_outcome) {
+            let is_added = facts.is_in_added_race(&node);
+            let event = (is_added || facts.is_in_race(&node)).then(|| self.decide_at(facts, &node)).flatten();
+            if let Some(outcome) = event.filter(if is_added { decides_added_race } else { is_outcome }) {
                 return Some(outcome);
             }
             self.nodes.pop_first();

@@ -266,3 +266,19 @@ fn carried_signals_keep_their_times() {
     run.request(&[("bid@1", VOTE), ("end@1", deadline)]).request(&[("bid@2", VOTE)]);
     assert_eq!(run.received(), ["bid@1", "end@1"]);
 }
+
+#[test]
+fn signal_in_a_pause_wins_its_race_against_a_later_result() {
+    let mut run = activated();
+    run.request(&[("r@1", RACE), ("r@1.pay@1", PAY), ("r@1.abort@1", VOTE)]);
+    let token = &run.dispatch("main.r@1.pay@1");
+    run.handle(Pause);
+    run.signal("go", "1").handle(Complete { token, output: json("0") });
+    run.handle(Resume);
+    assert_eq!(run.scheduled(), ["compensate:main.r@1.pay@1"]);
+}
+
+#[test]
+fn function_with_only_keyed_signals_orders_its_results() {
+    assert!(started(&edited(MAIN, "signals: [go]", "keyed_signals: [go]")).run.state().tables.orders_results());
+}
