@@ -34,6 +34,11 @@ impl Journal {
         self.results.iter().find(|result| result.step == key)
     }
 
+    /// True for 0 and the `seq` of each result, even if a cancel has taken that back.
+    pub fn is_past_cursor(&self, seq: u64) -> bool {
+        seq.is_multiple_of(SEQ_INCREMENT) && seq <= self.cursor()
+    }
+
     pub fn results_after(&self, cursor: u64) -> Vec<FunctionStep> {
         self.results.iter().filter(|result| result.seq > cursor).cloned().collect()
     }

@@ -184,8 +184,9 @@ impl Function {
 
     fn apply(&mut self, entry: &FunctionEntry) -> Step {
         self.activation.entries.push(entry.clone());
-        let is_result = |seen| seen == 0 || self.journal.results_after(0).iter().any(|result| result.seq == seen);
-        ensure(entry.seen.is_none_or(is_result), "sent a `seen` that is not the `seq` of a result")?;
+        // A `cancel` may name any number below the result that it gives back.
+        let is_valid = entry.action == "cancel" || entry.seen.is_none_or(|seen| self.journal.is_past_cursor(seen));
+        ensure(is_valid, "sent a `seen` that is not the `seq` of a result")?;
         if entry.action == "fail" {
             self.causes.insert(entry.step.clone(), entry.cause.clone());
         }
