@@ -230,3 +230,23 @@ async def test_check_replays_the_results_in_the_order_of_their_release(app):
         await event(app.execution, "StepAdded", "main.count@1")
     function = app.worker().function(app.name, uses=app.uses(A, B, REMOTE))(code)
     assert [it.reason async for it in check(app.client, [function])] == [""]
+
+
+async def test_new_listener_does_not_wait_for_the_compensation_of_a_cancelled_step(app):
+    async def hold():
+        has_begun.set()
+        await asyncio.Event().wait()
+
+    async def code(_, ctx):
+        held = asyncio.create_task(ctx.step("hold", hold, compensate=REMOTE))
+        await ctx.wait_for_signal("go", B)
+        held.cancel()
+        listen(ctx, A, [], publishes=True)
+        await ctx.wait_for_signal("close", B)
+
+    has_begun = asyncio.Event()
+    async with app.serve(code, A, B, REMOTE), asyncio.timeout(30):
+        app.execution = await app.start()
+        await has_begun.wait()
+        await send(app, "ba")
+        assert (await event(app.execution, "StepSucceeded", "main.seen@1"))["output"] == [2]

@@ -5,12 +5,12 @@
 """
 
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 
 from .._gen import worker_pb2 as pb
 from .journal import BLOCKS, EFFECTS
-from .loop import Scope
+from .loop import Scope, Task
 from .names import blocks_around
 from .signals import is_competing
 from .step import Request
@@ -37,16 +37,25 @@ class Gate:
         self.stopping: dict[str, Request] = {}
         # Those that the code has cancelled since it received the last result.
         self.just_cancelled: list[str] = []
+        # The tasks that were ready to run at the first of those cancels, and so had waited for none of them.
+        self._bystanders: set[Task] = set()
         # True if a response follows each update, and so leads to another `send`.
         self.has_responses = False
         # True if a competing wait follows the outbox without a new result.
         self.has_next_wait = False
         self._queue: list[Pending] = []
 
-    def note_cancel(self, request: Request) -> None:
+    def note_cancel(self, request: Request, ready: Iterable[Task]) -> None:
         if request.kind in (*EFFECTS, *BLOCKS):
+            if not self.just_cancelled:
+                self._bystanders = set(ready)
             self.stopping[request.key] = request
             self.just_cancelled.append(request.key)
+
+    def cancels_before(self, request: Request) -> tuple[str, ...]:
+        """The cancels that a new step must follow. Delaying an unrelated wait would let results overtake its signal."""
+        is_unrelated = request.kind == "await" and request.task in self._bystanders
+        return () if is_unrelated else tuple(self.just_cancelled)
 
     def send(self, entries: Sequence[Pending]) -> None:
         """Passes on the entries that may go, with those that have waited."""

@@ -423,7 +423,7 @@ class Replay:
             self.unread.stop(request.inner)
         self.forget(request)
         if self.is_added(request):
-            self.gate.note_cancel(request)
+            self.gate.note_cancel(request, self.loop.ready_tasks())
             self.emit_cancel(request)
 
     def emit_cancel(
@@ -459,7 +459,7 @@ class Replay:
             entry.seen = max(self.results.seen, self.journal.last_retired_result)
             if request and request.kind == "await" and entry.action == "add" and is_collected(request):
                 entry.ClearField("seen")
-            follows = tuple(self.gate.just_cancelled) if request else ()
+            follows = self.gate.cancels_before(request) if request else ()
             self._held.append(Pending(entry, (request or scope).late_root, request, follows))
 
     def is_void(self, scope: Scope | None) -> bool:
