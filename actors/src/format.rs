@@ -31,7 +31,8 @@
 //!                   rules 3; the deadlines of children and signals; table 28, tombstones; definitions with
 //!                   `stable_keys` or relative schema references; retained executions; batches that retain, or
 //!                   filter by `finished_until`; counts of cancelled runs; table 29, the change feed; definitions with
-//!                   mutable attributes or expected failures; counts by error code; batches that filter by lists
+//!                   mutable attributes or expected failures; counts by error code; batches that filter by lists;
+//!                   offers of keyed signals with their times
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator

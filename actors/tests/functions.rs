@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use orbit_actors::api::{Redrive, Registered, SendSignal, Task};
 use orbit_actors::internal::FunctionUpdate;
-use orbit_wire::api::{LimitSettings, ListKeyedSignalsRequest, SetLimitRequest};
+use orbit_wire::api::{LimitSettings, ListKeyedSignalsRequest, SetLimitRequest, SignalByKeyRequest};
 use orbit_wire::worker::{self as pb, FunctionEntry, UpdateFunctionRequest, UpdateFunctionResponse};
 use tokio::time::sleep;
 
@@ -270,6 +270,41 @@ async fn forced_cancel_withdraws_the_keyed_waits_of_a_function() {
     until_waits_are(1).await;
     node.cancel("e", "", true).await.unwrap();
     until_waits_are(0).await;
+    drop(code);
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn overdue_deadline_loses_to_exactly_the_keyed_signals_that_were_sent_in_time() {
+    let cluster = Cluster::start(1, settings(4)).await;
+    let node = cluster.node(1);
+    deploy(node, &WORKFLOW.replace("signals: [go]", "keyed_signals: [go]")).await;
+    begin(node, start("w", "e", "{}")).await;
+    for bid in 1..=3 {
+        let (workflow, signal, key, payload) = ("w".into(), "go".into(), "k".into(), bid.to_string().into());
+        let request = SignalByKeyRequest { workflow, signal, key, payload, ..Default::default() };
+        later(node.signal_by_key(&request)).await.unwrap();
+    }
+    let request = ListKeyedSignalsRequest { workflow: "w".into(), key: Some("k".into()), limit: None };
+    let deadline_ms = node.keyed_signals(&request).await.unwrap().signals[1].received_at_ms;
+    let mut code = later(Activation::take(node)).await;
+    let mut results = Vec::new();
+    for (round, key) in (1..).zip(["k", "k", "k", "unused"]) {
+        let race = format!("main.r@{round}");
+        let branch =
+            |name, spec: String| FunctionEntry { spec: Some(spec.into()), ..add(&format!("{race}.{name}"), "") };
+        let end = branch("end@1", format!(r#"{{"kind":"sleep_until","ms":{deadline_ms}}}"#));
+        let bid = branch("bid@1", format!(r#"{{"kind":"await","target":"go","key":"{key}"}}"#));
+        let mut steps = code.wait(vec![add(&race, r#"{"kind":"race"}"#), end, bid]).await.steps;
+        while !steps.iter().any(|it| it.step == race) {
+            steps = code.wait(Vec::new()).await.steps;
+        }
+        let result = steps.iter().find(|it| it.step == race).unwrap().payload();
+        results.push(serde_json::from_slice::<serde_json::Value>(result).unwrap()["value"].to_string());
+    }
+    assert_eq!(results, ["1", "2", "null", "null"]);
+    let is_kept = async || (node.keyed_signals(&request).await.unwrap().signals[0].state == "kept").then_some(());
+    eventually("the return of the late signal", is_kept).await;
     drop(code);
     cluster.end().await;
 }

@@ -46,6 +46,8 @@ pub(crate) struct Topic<'a> {
     id: Bytes,
     now_ms: u64,
     random: RandomSource,
+    /// True if the cluster's format allows an offer to state when its signal was accepted.
+    pub(crate) offers_with_time: bool,
     state: TopicState,
     preconditions: Vec<Precondition>,
     /// Changed rows. `None` is a deletion.
@@ -58,7 +60,9 @@ pub(crate) struct Topic<'a> {
 impl<'a> Topic<'a> {
     pub(crate) fn open(reader: &'a Reader<'a>, id: Bytes, now_ms: u64, random: RandomSource) -> Result<Self> {
         let (key, (state, preconditions, rows, writes, outcomes)) = (Kind::State.key(&[&id]), Default::default());
-        let mut topic = Self { reader, id, now_ms, random, state, preconditions, rows, writes, outcomes };
+        let offers_with_time = false;
+        let mut topic =
+            Self { reader, id, now_ms, random, offers_with_time, state, preconditions, rows, writes, outcomes };
         topic.state = topic.guard(key)?.map(|row| decode(&row)).transpose()?.unwrap_or_default();
         Ok(topic)
     }
@@ -243,7 +247,8 @@ impl<'a> Topic<'a> {
                 continue;
             }
             let (payload, subscription) = (self.signal_row(Kind::Payload, &id)?, Some(wait.clone()));
-            let offer = SignalOffer { subscription, signal_id: id, name, payload, dedup_id: record.dedup_id };
+            let (dedup_id, received_at_ms) = (record.dedup_id, self.offers_with_time.then_some(record.received_at_ms));
+            let offer = SignalOffer { subscription, signal_id: id, name, payload, dedup_id, received_at_ms };
             let (to, from) = (wait.execution_id.clone(), correlation::address(&self.id));
             self.writes.push(table::put_message(&Message { to, from, body: Some(Body::SignalOffer(offer)) }));
             return self.set_offer(index, Some(wait));

@@ -6,6 +6,7 @@ use orbit_raft::Write;
 use orbit_wire::engine::message::Body;
 use orbit_wire::engine::{KeyedSignalState, SignalOffer, SignalReceipt, Subscription};
 use prost::Message as _;
+use workflow::command::TimerDue;
 use workflow::internal::working::{RowChange, RowKind, awaited_signal, function_of, is_keyed_step, keyed_waits};
 use workflow::internal::{CollectTree, DeliverByKey};
 use workflow::key::Key;
@@ -18,9 +19,12 @@ use super::loaded::LoadedRun;
 use crate::correlation::{self, to_owner, without_key};
 use crate::error::Result;
 use crate::storage::expiry::{self, Subject};
+use crate::storage::table::{Timer, TimerKind};
 use crate::storage::{correlation as stored, table};
 
 const ERROR_CHARS_MAX: usize = 300;
+/// Time for a subscription and its offer, even if the topic's shard must first elect a leader.
+const OFFER_WAIT_MS: u64 = 3_000;
 
 impl ExecutionActorState {
     fn is_waiting(&self, wait: &Subscription) -> bool {
@@ -30,9 +34,14 @@ impl ExecutionActorState {
 
     /// Consumes a keyed signal if its wait is still open.
     pub(super) fn receive_offer(&mut self, offer: SignalOffer, commit: &mut CommitBatch) -> Result<()> {
-        let SignalOffer { subscription, signal_id, name, payload: text, dedup_id } = offer;
+        let SignalOffer { subscription, signal_id, name, payload: text, dedup_id, received_at_ms } = offer;
         let (mut state, mut error) = (KeyedSignalState::Queued, None);
-        if let Some(wait) = subscription.as_ref().filter(|wait| self.is_waiting(wait)) {
+        if let Some((wait, received_at_ms)) = subscription.as_ref().zip(received_at_ms)
+            && self.is_waiting(wait)
+        {
+            self.fire_timers_before(&wait.unit, received_at_ms, commit);
+        }
+        if let Some(wait) = subscription.as_ref().filter(|wait| self.is_waiting(wait) && !self.must_proceed()) {
             let command = DeliverByKey { unit: &wait.unit, name, payload: payload(&text)?, dedup_id };
             let refusal = self.command(commit, command).err();
             error = refusal.map(|refusal| refusal.message.chars().take(ERROR_CHARS_MAX).collect::<String>());
@@ -41,6 +50,23 @@ impl ExecutionActorState {
         let state = state.into();
         commit.receipts.push(SignalReceipt { subscription, signal_id, state, error, keeps_waiting: false });
         Ok(())
+    }
+
+    /// Fires the postponed timers that were due before a signal for this wait was accepted.
+    fn fire_timers_before(&mut self, wait: &str, received_at_ms: u64, commit: &mut CommitBatch) {
+        let timers = self.loaded.as_ref().map(|it| it.run.facts(0).timers_before_keyed_signal(wait, received_at_ms));
+        for timer in &timers.unwrap_or_default() {
+            if !self.must_proceed() {
+                // Ignore a refusal: an earlier timer has ended the race, or the run is paused.
+                let _ = self.command(commit, TimerDue { timer });
+            }
+        }
+    }
+
+    /// The time until which a timer that was overdue at its start waits for keyed signals that were sent in time.
+    pub(super) fn awaits_offers_until_ms(&self, timer: &Timer) -> Option<u64> {
+        let loaded = self.loaded.as_ref().filter(|_| timer.kind == TimerKind::Timer)?;
+        Some(loaded.run.facts(0).overdue_beside_keyed_wait(&timer.unit.unit)?.saturating_add(OFFER_WAIT_MS))
     }
 
     /// Adds the rows and messages for the waits that have opened or ended, and then the receipts.

@@ -406,7 +406,8 @@ impl ExecutionActorState {
         if self.load().is_ok_and(|loaded| loaded.is_none_or(|loaded| loaded.number != timer.unit.run)) {
             return;
         }
-        let (due_ms, now_ms) = (self.extended_due_ms(timer), self.context.group.now_ms());
+        let due_ms = self.extended_due_ms(timer).max(self.awaits_offers_until_ms(timer).unwrap_or(0));
+        let now_ms = self.context.group.now_ms();
         if due_ms > now_ms {
             return self.context.timers.extend(timer, due_ms);
         }

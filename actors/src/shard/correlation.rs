@@ -13,6 +13,7 @@ use super::Shard;
 use crate::correlation::{self, Topic, TopicCommit};
 use crate::error::{Code, Error, Result};
 use crate::failure::{not_leader, of_commit, of_storage, read_only};
+use crate::format;
 use crate::storage::{correlation as stored, table};
 
 /// Maximum wait for earlier changes of the topic, and for the node's byte budget.
@@ -35,6 +36,7 @@ impl Shard {
         let decide = || {
             context.group.read(|reader| {
                 let mut topic = Topic::open(reader, id, context.group.now_ms(), context.random)?;
+                topic.offers_with_time = context.formats.current() >= format::DEADLINES;
                 change(&mut topic).map(|result| (result, topic.finish()))
             })
         };

@@ -8,8 +8,8 @@ use super::rejection::Rejection;
 use super::request::SignalStep;
 use super::simulated_run::RunIndex;
 use super::world::{Action, World};
-use crate::command::Refusal;
 use crate::command::deliver_by_key::DeliverByKey;
+use crate::command::{Refusal, TimerDue};
 use crate::decide::correlation::{keyed_wait, keyed_waits};
 use crate::definition::correlation::{correlation_key, is_keyed_signal};
 use crate::definition::extras::LoadedDefinition;
@@ -50,6 +50,7 @@ struct KeptSignal {
     name: String,
     payload: Payload,
     dedup_id: Option<String>,
+    accepted_at_ms: u64,
     expires_at_ms: u64,
 }
 
@@ -105,7 +106,8 @@ impl World<'_> {
         let until_ms = now_ms.saturating_add(ttl_ms.max(definition.retention_ms.unwrap_or(DEFAULT_RETENTION_MS)));
         topic.dedup.extend(row.map(|row| (row, (payload.value(), until_ms))));
         let (name, dedup_id) = (step.name.clone(), step.dedup_id.clone());
-        topic.kept.push_back(KeptSignal { name, payload, dedup_id, expires_at_ms: now_ms.saturating_add(ttl_ms) });
+        let expires_at_ms = now_ms.saturating_add(ttl_ms);
+        topic.kept.push_back(KeptSignal { name, payload, dedup_id, accepted_at_ms: now_ms, expires_at_ms });
         self.deliver_kept(&id);
         Ok(false)
     }
@@ -161,8 +163,16 @@ impl World<'_> {
     /// Delivers every signal of the topic that has a wait.
     pub(super) fn deliver_kept(&mut self, id: &TopicId) {
         while !self.stopped
-            && let Some((KeptSignal { name, payload, dedup_id, .. }, (at, unit))) = self.take_match(id)
+            && let Some((index, (at, unit))) = self.next_match(id)
         {
+            let accepted_at_ms = self.topics.by_id[id].kept[index].accepted_at_ms;
+            let earlier = self.runs[at.0].run.facts(self.now_ms).timers_before_keyed_signal(&unit, accepted_at_ms);
+            if earlier.iter().any(|timer| self.send_to_run(at, TimerDue { timer }).is_ok()) {
+                self.effects(at);
+                continue;
+            }
+            let signal = self.topics.by_id.get_mut(id).and_then(|topic| topic.kept.remove(index));
+            let Some(KeptSignal { name, payload, dedup_id, .. }) = signal else { return };
             if let Err(refusal) =
                 self.send_to_run(at, DeliverByKey { unit: &unit, name: name.clone(), payload, dedup_id })
             {
@@ -172,17 +182,16 @@ impl World<'_> {
         }
     }
 
-    /// Removes the oldest signal that has a wait, and returns it with the oldest such wait.
-    fn take_match(&mut self, id: &TopicId) -> Option<(KeptSignal, (RunIndex, Key))> {
+    /// The index of the oldest signal that has a wait, and the oldest such wait.
+    fn next_match(&mut self, id: &TopicId) -> Option<(usize, (RunIndex, Key))> {
         let (Topic { kept, waits, .. }, runs, now_ms) = (self.topics.by_id.get_mut(id)?, &self.runs, self.now_ms);
         let is_open = |(at, unit): &(RunIndex, Key)| keyed_wait(&runs[at.0].run.facts(now_ms), unit).is_some();
-        let (index, wait) = kept.iter().enumerate().find_map(|(index, signal)| {
+        kept.iter().enumerate().find_map(|(index, signal)| {
             let queue = waits.get_mut(&signal.name)?;
             while !is_open(queue.values().next()?) {
                 queue.pop_first();
             }
             Some((index, queue.values().next()?.clone()))
-        })?;
-        Some((kept.remove(index)?, wait))
+        })
     }
 }

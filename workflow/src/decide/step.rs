@@ -282,7 +282,8 @@ impl Walk<'_> {
                 return self.unit_fails(key, &TaskError::expression(mistake));
             }
             // A timer would fire only after the code has got later signals.
-            if at_ms <= self.now_ms && function_of(key).is_some_and(|it| self.tables.holds_results(self.state, it)) {
+            let is_behind = |it| self.tables.holds_results(self.state, it) && self.newest_keyed_wait_ms(it).is_none();
+            if at_ms <= self.now_ms && function_of(key).is_some_and(is_behind) {
                 return next(succeeded(key, 1, Some(Payload::null())));
             }
             return next(timer(key.clone(), at_ms));

@@ -212,6 +212,13 @@ fn timer_that_is_late_still_precedes_a_signal_after_its_time() {
 }
 
 #[test]
+fn signal_does_not_fire_a_timeout_that_a_restore_may_have_extended() {
+    let mut run = activated();
+    run.request(&[("vote@1", r#"{"kind":"await","target":"go","timeout_ms":5}"#)]).after_ms(6).signal("go", "1");
+    assert_eq!(run.result_of("main.vote@1"), "1");
+}
+
+#[test]
 fn value_of_an_sdk_is_never_held() {
     let mut run = activated();
     run.signal("go", "1").add("main.defaults@g1", r#"{"kind":"value"}"#);
