@@ -273,6 +273,7 @@
             <directory>examples</directory>
             <directory>spring-boot/src</directory>
             <directory>conformance</directory>
+            <directory>../../examples/first-workflow/java</directory>
           </sourceDirectories>
         </configuration>
         <dependencies>

@@ -40,6 +40,7 @@ public final class Tasks {
                 .task("mail.send", "1.0.0", Mail.class, Tasks::sendMail);
     }
 
+    /** Runs the worker until it is stopped. */
     public static void main(String[] args) {
         worker(System.getenv().getOrDefault("ORBIT_ADDRESSES", "127.0.0.1:7401"))
                 .run();
