@@ -12,7 +12,7 @@ import pytest
 from orbit_nodes.sandbox import orbit
 from orbit_sdk import Worker, testing
 from orbit_sdk._functions import stdio
-from trip_functions import noisy, outer_variable, review, tour, trip
+from trip_functions import noisy, outer_variable, review, rivals, tour, trip
 
 PAY = {"trip.pay": {"output": 5}}
 PAID = {"input": {"cents": 5, "refunds": True}, "mocks": PAY, "expect": {"status": "completed", "output": 5}}
@@ -36,6 +36,11 @@ def test_a_case_compares_the_final_attributes():
     testing.run_case(review, {"expect": {"status": "completed", "attributes": {"stage": "done"}}})
     with pytest.raises(AssertionError, match="stage"):
         testing.run_case(review, {"expect": {"status": "completed", "attributes": {"stage": "new"}}})
+
+
+def test_replay_cancels_a_loser_at_the_same_point_if_its_rival_is_unrecorded():
+    signals = [{"at": "1ms", "name": "left", "payload": it} for it in (1, 2)]
+    testing.run_case(rivals, {"signals": signals, "expect": {"status": "completed", "output": [1, 2]}})
 
 
 def test_child_functions_run_their_code():

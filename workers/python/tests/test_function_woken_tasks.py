@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from function_support import event
+from function_support import event, result
 from test_function_listeners import CLOSE, on, resume_after
 from test_function_signals import A, B, send
 
@@ -41,6 +41,42 @@ async def test_poll_that_has_waited_for_the_lock_of_a_handler_does_not_hold_the_
         await event(app.execution, "StepAdded", "main.gap@1")
         await send(app, a=1)
         assert await asyncio.wait_for(app.execution.result(), 10) == 1
+
+
+@pytest.mark.parametrize("is_poll_first", [True, False])
+async def test_return_stops_a_poll_that_gets_the_lock_in_the_same_turn(app, is_poll_first):
+    async def apply(_):
+        await is_blocked.wait()
+
+    async def code(_, ctx):
+        async def listen():
+            cents = await ctx.wait_for_signal("add", B)
+            async with lock:
+                await ctx.step("apply", apply, cents)
+                if not is_poll_first:
+                    handled.set()
+            handled.set()
+
+        async def poll():
+            while not lock.locked():
+                await ctx.sleep("gap", 0.01)
+            asyncio.create_task(ctx.publish("blocked", True))
+            async with lock:
+                await ctx.step("check", app.bank.charge, 1)
+
+        lock, handled = asyncio.Lock(), asyncio.Event()
+        asyncio.create_task(listen())
+        asyncio.create_task(poll())
+        await handled.wait()
+        return "done"
+
+    is_blocked = asyncio.Event()
+    async with app.serve(code, B):
+        app.execution = await app.start()
+        await send(app, b=5)
+        await event(app.execution, "StepAdded", "main.blocked@1")
+        is_blocked.set()
+        assert await result(app.execution) == "done"
 
 
 async def test_end_waits_for_the_backlog_of_a_throttled_consumer(app):

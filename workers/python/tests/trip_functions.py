@@ -1,5 +1,6 @@
 """The functions that test_function_cases.py runs in another process."""
 
+import asyncio
 import os
 import sys
 from dataclasses import dataclass, field
@@ -10,6 +11,7 @@ from orbit_sdk import Done, Signal, Task, Worker
 worker = Worker("127.0.0.1:1")
 BOOK, CANCEL, REFUND = Task("hotel.book", output=None), Task("hotel.cancel"), Task("bank.refund")
 ADD = Signal("add", int, reply=int)
+LEFT, RIGHT = Signal("left", int), Signal("right", int)
 
 
 def charge(cents: int) -> int:
@@ -74,6 +76,20 @@ async def review(_, ctx):
     await ctx.set_attributes("begin", {"stage": "new"})
     await ctx.sleep("wait", "1d")
     await ctx.set_attributes("end", {"stage": "done"})
+
+
+@worker.function("rivals", uses=[LEFT, RIGHT])
+async def rivals(_, ctx):
+    async def take(signal):
+        return await ctx.wait_for_signal(signal.name, signal)
+
+    await ctx.sleep("buffer", "1s")
+    tasks = [asyncio.create_task(take(it)) for it in (LEFT, RIGHT)]
+    await ctx.publish("status", "waiting")
+    race = asyncio.create_task(ctx.race("next", ctx.wait_for_signal("left", LEFT), ctx.wait_for_signal("right", RIGHT)))
+    (first,), _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+    await ctx.publish("status", "chosen")
+    return [first.result(), (await race).value]
 
 
 @dataclass

@@ -23,6 +23,14 @@ test("mocks get the inputs of inline steps", async () => {
   });
 });
 
+test("a replay cancels a loser at the same point if its rival is unrecorded", async () => {
+  await runCase(trial, {
+    workflow: "rivals",
+    signals: [1, 2].map((payload) => ({ at: "1ms", name: "left", payload })),
+    expect: { status: "completed", output: [1, 2] },
+  });
+});
+
 test("a failed step compensates the one before it", async () => {
   await runCase(trial, {
     input: { cents: 5 },

@@ -2,7 +2,7 @@
 import { MAX_ERROR_CHARS } from "../session/batch.js";
 import { declaredFailure } from "../thrown.js";
 import { StepFailed } from "./context.js";
-import { isUndecodableSignal } from "./decoding.js";
+import { isUndecodableSignal, UndecodableResult } from "./decoding.js";
 import { iterationOf, type Entry } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import type { Step } from "./step.js";
@@ -21,7 +21,9 @@ export function failEntry(replay: Replay, block: Step, error: unknown): Entry | 
     if (!block.parent || block.hasEffects || iterationOf(step)) {
       return void replay.invalid(`${error.message}. Catch the StepFailed of the wait, and redrive.`);
     }
-  } else if (error instanceof StepFailed) return { action: "fail", step, cause: error.step };
+  } else if (error instanceof StepFailed && !(error instanceof UndecodableResult)) {
+    return { action: "fail", step, cause: error.step };
+  }
   const failure = declaredFailure(error);
   if (!failure) return void replay.onBug(error);
   const [errorCode, errorMessage] = [failure.code.slice(0, MAX_CODE_CHARS), failure.message.slice(0, MAX_ERROR_CHARS)];

@@ -210,7 +210,7 @@ export interface FunctionContext<Input = unknown> {
     body: () => T | Promise<T>,
     options?: ScopeOptions<L> & BodyOptions<R>,
   ): Result<Decoded<T, R>, L>;
-  /** Runs each branch as a scope. The first to end decides, and the others are stopped and compensated. */
+  /** Runs the branches. The first to end decides, and the others are stopped and compensated. */
   race<B extends Record<string, () => unknown>, L extends Late = never>(
     name: NameIfChanged<Awaited<ReturnType<B[keyof B]>>>,
     branches: B,

@@ -61,6 +61,9 @@ export async function decodeSignal(source: Source, signal: SignalRef | undefined
   }
 }
 
+/** The schema refuses the result of a race's direct call. The race has succeeded, so it is the cause of no failure. */
+export class UndecodableResult extends StepFailed {}
+
 /** It goes by the details, so that it also holds for the failure of a scope that has passed the error on. */
 export function isUndecodableSignal(error: unknown): error is StepFailed {
   return error instanceof StepFailed && !!(error.details as { undecodable_signal?: string } | null)?.undecodable_signal;

@@ -89,6 +89,10 @@ export interface Origin {
   cause?: Cause;
   /** The turn of its own newest result, if it has slept since it took over its cause, or without one. */
   pollTurn?: number;
+  /** Its own newest sleep. */
+  sleep?: Step;
+  /** Since that sleep, it has got a lock from the handler of a listener. */
+  hasLock?: boolean;
 }
 
 interface Ending {
@@ -102,8 +106,8 @@ interface Ending {
 export class Listeners {
   /** The handling of the newest result. */
   #delivered?: Handling;
-  /** The newest result is that of a sleep. */
-  #isSleep = false;
+  /** Set if the newest result is that of a sleep. */
+  #sleep?: Step;
   /** The number of signals that background code has received, by the name path of the wait. */
   readonly #received = new Map<string, number>();
   /** The blocks in which a listener has received a signal. */
@@ -133,10 +137,19 @@ export class Listeners {
     const { cause, pollTurn } = origin;
     const handling = this.#delivered;
     if (!handling || handling === cause?.handling) {
-      const isPoll = !cause?.isOfListener && (this.#isSleep || pollTurn !== undefined);
-      return isPoll ? { cause, pollTurn: this.replay.turn } : origin;
+      const isPoll = !cause?.isOfListener && (!!this.#sleep || pollTurn !== undefined);
+      if (!isPoll) return origin;
+      if (!this.#sleep) return { ...origin, pollTurn: this.replay.turn };
+      return { cause, pollTurn: this.replay.turn, sleep: isOfRunningCode(this.#sleep) ? this.#sleep : undefined };
     }
-    return pollTurn !== undefined && handling.turn < pollTurn ? origin : { cause: this.#takeOver(cause, handling) };
+    if (pollTurn === undefined || handling.turn >= pollTurn) return { cause: this.#takeOver(cause, handling) };
+    return origin.hasLock || handling.task?.isMain ? origin : { ...origin, hasLock: true };
+  }
+
+  /** If the running code has got a lock from a handler: the sleep from which it had come to that lock. */
+  sleepBeforeLock(): Step | undefined {
+    const { sleep, hasLock } = this.origin();
+    return hasLock ? sleep : undefined;
   }
 
   /** Code takes over the handling of the result that wakes it, unless it is in the middle of another. */
@@ -163,7 +176,7 @@ export class Listeners {
 
   onDelivery(step: Step, { error }: StepRecord): void {
     this.#delivered = step.handling;
-    this.#isSleep = SLEEPS.includes(step.spec.kind) && !isTimeLimit(step);
+    this.#sleep = SLEEPS.includes(step.spec.kind) && !isTimeLimit(step) ? step : undefined;
     if (step.spec.kind !== "await") step.handling?.add(step);
     if (error || iterationOf(step.key)) return;
     // A block that begins in an ending one gets no signal.
@@ -274,6 +287,11 @@ export class Listeners {
 /** The outermost function that waits for the step. */
 export function taskOf(step: Step): Strand | undefined {
   return step.strand?.lineage().at(-1);
+}
+
+/** True if the running function waits for the step, or was started by one that does. */
+function isOfRunningCode({ strand }: Step): boolean {
+  return !!strand?.lineage().some((it) => !it.isMain && runningStrand()?.descendsFrom(it));
 }
 
 /** True for a sleep that only bounds other steps. */

@@ -7,6 +7,7 @@ import { StepFailed } from "./context.js";
 import { EFFECTS } from "./finished-blocks.js";
 import { BLOCKS, nameOf } from "./journal.js";
 import { areLosersKnown } from "./native-races.js";
+import { runningStrand } from "./promise-graph.js";
 import type { StepRecord } from "./protocol.js";
 import { whenHandled } from "./rejections.js";
 import type { Replay } from "./replay.js";
@@ -47,14 +48,18 @@ export class LooseEnds {
     // The node has ended it already, as for the loser of a race. A replay skips this code.
     if (block.isPast || block.chain().some((it) => it.hasResult)) return;
     block.returnTurn = replay.turn;
+    block.returningCode = runningStrand()?.lineage();
     for (const step of block.block?.open ?? []) {
       if (replay.listeners.isBusy(step, block)) continue;
-      if (!step.isAwaited && step.turn === replay.turn && [...EFFECTS, "reply"].includes(step.spec.kind)) {
+      const isPolling = isOfPoll(step.sleepBeforeLock, block);
+      const isForgotten = !step.isAwaited && step.turn === replay.turn && !isPolling;
+      if (isForgotten && [...EFFECTS, "reply"].includes(step.spec.kind)) {
         return replay.invalid(`${step.toString()} was never awaited, so it would not run; await or cancel it`);
       }
       const lost = this.#unfinished(step, step);
       if (!lost || (step.isAwaited && step.work?.servesLoser)) continue;
-      if (step.turn === replay.turn || !this.#isOfListener(step)) return replay.invalid(notAwaited(lost.toString()));
+      const isInBackground = isPolling || (step.turn < replay.turn && this.#isOfListener(step));
+      if (!isInBackground) return replay.invalid(notAwaited(lost.toString()));
       replay.warn(`${lost.toString()} is still open when ${block.key} ends, so it is stopped`);
     }
   }
@@ -64,13 +69,14 @@ export class LooseEnds {
     const { replay } = this;
     const block = scope.getStore()?.code?.step;
     if (replay.failure || !replay.isInTurn || block?.returnTurn !== replay.turn) return;
-    if (runningWork()?.servesLoser) return;
+    if (runningWork()?.servesLoser || isOfPoll(replay.listeners.sleepBeforeLock(), block)) return;
     if (![...EFFECTS, "scope"].includes(kindIn(block) ?? "")) return;
     replay.invalid(notAwaited(`${block.key}.${name} at ${sourceLine()}`));
   }
 
   onRequest(step: Step): void {
     step.earlierWaits = this.#waits;
+    step.sleepBeforeLock = this.replay.listeners.sleepBeforeLock();
     if (!WAITS.includes(step.spec.kind)) return;
     for (let it: Step | undefined = step; it && !it.hasWaited; it = it.parent) it.hasWaited = true;
   }
@@ -164,6 +170,16 @@ export class LooseEnds {
       this.#markers.delete(key);
     };
   }
+}
+
+/**
+ * True if background code of the block has slept here, and still runs. A handler can end the block and pass its lock
+ * to such a poll in one turn. The return stops a poll before and after that turn, so it also does in it.
+ */
+function isOfPoll(sleep: Step | undefined, block: Step): boolean {
+  if (sleep?.parent !== block || !sleep.strand) return false;
+  const sleepers = sleep.strand.lineage().filter((it) => !it.isSettled && !it.isMain);
+  return sleepers.some((it) => !block.returningCode?.includes(it));
 }
 
 function notAwaited(step: string): string {

@@ -84,8 +84,8 @@ export class Losers {
 
   /** Call it when the replay is complete and the code is blocked. */
   review(): void {
-    const { open, outbox, signals } = this.replay;
-    for (const wait of this.#unread.splice(0)) signals.revoke(wait, outbox.first);
+    const { open, signals } = this.replay;
+    for (const wait of this.#unread.splice(0)) signals.revoke(wait, "first");
     if (!this.exist) {
       const first = this.#taken.findIndex(({ wait }) => isGathered(wait));
       return void this.#taken.splice(0, first < 0 ? Infinity : first);
@@ -102,11 +102,10 @@ export class Losers {
       // In a replay, the helper is still pending.
       helperOf(wait)!.loss!.work.isLosing = true;
       open.add(wait);
-      signals.takeBack(wait, outbox.first);
+      signals.takeBack(wait, "first");
     }
     for (const wait of waits) {
-      const rival = !wait.keepsSignal && !wait.isStopping && isInLoser(wait) && rivalOf(wait);
-      if (rival) signals.cancel(wait, rival);
+      if (!wait.keepsSignal && !wait.isStopping && isInLoser(wait) && rivalOf(wait)) signals.cancel(wait, "first");
     }
   }
 
@@ -144,11 +143,11 @@ export class Losers {
 
   /** A group has counted the signal that goes back, so it must not end. Its other waits are cancelled too. */
   #stall(wait: Step): void {
-    const { open, signals, outbox } = this.replay;
+    const { open, signals } = this.replay;
     const group = pendingGroupOf(wait)!;
     if (helperOf(wait) !== group) this.#stalled.set(wait, group);
     for (const other of open.filter((it) => it.spec.kind === "await" && !it.isStopping && !it.keepsSignal)) {
-      if (!other.hasResult && dependentsOf(other).includes(group)) signals.cancel(other, outbox.first);
+      if (!other.hasResult && dependentsOf(other).includes(group)) signals.cancel(other, "first");
     }
   }
 

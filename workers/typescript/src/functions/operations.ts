@@ -31,6 +31,7 @@ const WAIT_FRAMES = 6;
 interface Operation extends StepRequest {
   convert?: Convert;
   signal?: SignalRef;
+  target?: Target;
   /** Runs the code of a block that has no result. */
   enter?: (step: Step) => void;
 }
@@ -88,7 +89,7 @@ export class Operations implements FunctionContext {
     return this.#add(name, options, () => {
       const request = this.#withInput(targetSpec(target), input);
       const decoder = "handler" in target ? undefined : this.#decoder(target.output);
-      return { ...request, convert: decoder && ((...result) => checkInput(() => decoder(...result))) };
+      return { ...request, target, convert: decoder && ((...result) => checkInput(() => decoder(...result))) };
     });
   }
 
@@ -250,7 +251,9 @@ export class Operations implements FunctionContext {
       if (options?.late !== undefined) oneOf(options.late, "late", ["run", "skip"]);
       const identity = options?.was === undefined ? options : { ...options, was: this.#idOf(options.was) };
       const step = replay.request(parent, id, operation, identity);
-      step.signal = operation.signal;
+      const { signal, target, payload } = operation;
+      step.signal = signal;
+      if (target && parent.parent?.spec.kind === "race") step.call = { target, payload };
       if (step.spec.kind === "await")
         step.places = callingFunctions(callingFunctions, WAIT_FRAMES).map(({ place }) => place);
       if (replay.mayEnter(step)) operation.enter?.(step);

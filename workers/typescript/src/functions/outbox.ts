@@ -11,6 +11,12 @@ import type { Trials } from "./trials.js";
 /** The digest of the `value` step that records a skip. */
 export const SKIPPED = "skipped";
 
+/**
+ * The place of an entry among the unsent ones. Even the first follows the `add` of its own step. It must not depend on
+ * any other entry, because a replay repeats those that the node has ignored, such as the losers of a race.
+ */
+export type Position = "first" | "last";
+
 interface Item {
   entry: Entry;
   step: Step;
@@ -34,17 +40,12 @@ export class Outbox {
       .map((it) => it.step);
   }
 
-  /** The step of the oldest entry. */
-  get first(): Step | undefined {
-    return this.#withheld[0]?.step;
-  }
-
-  /** With `before`, the entry precedes those of that step. */
-  push(step: Step, entry: Entry, before?: Step): void {
+  push(step: Step, entry: Entry, position: Position = "last"): void {
     if (step.isPast) return;
     if (entry.action !== "add" || !step.keepsSignal) entry.seen ??= this.replay.signals.seen;
-    const index = before ? this.#withheld.findIndex((item) => item.step === before) : -1;
-    this.#withheld.splice(index < 0 ? this.#withheld.length : index, 0, { entry, step });
+    const isOwnAdd = (item: Item): boolean => item.entry.action === "add" && item.entry.step === entry.step;
+    const index = position === "first" ? this.#withheld.findLastIndex(isOwnAdd) + 1 : this.#withheld.length;
+    this.#withheld.splice(index, 0, { entry, step });
   }
 
   /** Removes the entries of steps that are not recorded yet. */

@@ -2,7 +2,7 @@ import { parse } from "../json.js";
 import type { Handler } from "../task.js";
 import { type Work, workOf } from "./beneficiaries.js";
 import { StepFailed, type StepPromise } from "./context.js";
-import type { SignalRef } from "./definition.js";
+import type { SignalRef, Target } from "./definition.js";
 import type { Handling } from "./listeners.js";
 import { opaque } from "./opaque-references.js";
 import { followThen, type Strand } from "./promise-graph.js";
@@ -58,6 +58,8 @@ export class Step {
   turn = 0;
   /** The turn in which its code has returned, or 0. */
   returnTurn = 0;
+  /** The functions that were running at its return or `continueAsNew`. */
+  returningCode?: Strand[];
   /** It is a finished block that the replay enters, or a step in one. Nothing is sent or reported for it. */
   isPast: boolean;
   /** It is a block whose failure may compensate something. */
@@ -86,8 +88,12 @@ export class Step {
   hasWaited = false;
   /** The waits whose results have led to it. */
   earlierWaits?: WaitChain;
+  /** If its code has got a lock from a handler: the sleep before that. */
+  sleepBeforeLock?: Step;
   /** For a wait that returns only the payload: its signal. */
   signal?: SignalRef;
+  /** For a call in a branch of a race, which may become a direct step. */
+  call?: { target: Target; payload?: string };
   onResult?: (result: StepRecord) => void;
   /** Called when a delivered result is taken back. */
   onReopen?: () => void;

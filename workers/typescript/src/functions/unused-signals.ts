@@ -5,6 +5,7 @@
 // choice: the step then has the result STEP_CANCELLED, which nothing awaits either.
 import { BLOCKS } from "./journal.js";
 import { isAbandoned } from "./losers.js";
+import type { Position } from "./outbox.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import type { Step } from "./step.js";
@@ -104,14 +105,14 @@ export class UnusedSignals {
     this.#rivals = this.#rivals.filter(([loser, rival]) => {
       if (!loser.parent!.block?.ignored.has(loser) || !open.get(rival.key)) return false;
       if (rival.listeners === 0) return true;
-      if (loser.result) this.revoke(loser, rival);
-      else this.cancel(loser, rival);
+      if (loser.result) this.revoke(loser, "first");
+      else this.cancel(loser, "first");
       return false;
     });
   }
 
   /** Takes back a revocable result that the code has not received. The step then waits for its second result. */
-  revoke(step: Step, before?: Step): void {
+  revoke(step: Step, position?: Position): void {
     const { open, journal } = this.replay;
     const { result, parent } = step;
     if (!result?.isRevocable || !parent?.block || parent.isPast) return;
@@ -122,22 +123,22 @@ export class UnusedSignals {
       open.add(step);
       step.onReopen?.();
     }
-    this.takeBack(step, before);
+    this.takeBack(step, position);
   }
 
   /** Has the node return the signal of a revocable result. */
-  takeBack(step: Step, before?: Step): void {
+  takeBack(step: Step, position?: Position): void {
     const seen = Math.min(this.seen, step.result!.seq - 1);
     step.result = undefined;
     step.isDelivered = false;
-    this.cancel(step, before, seen);
+    this.cancel(step, position, seen);
   }
 
-  cancel(step: Step, before?: Step, seen = this.seen): void {
+  cancel(step: Step, position?: Position, seen = this.seen): void {
     const parent = step.parent!;
     step.isStopping = true;
     step.updateIgnored();
     // The outbox drops the entries of a step that was finished when the replay began.
-    this.replay.outbox.push(step.isPast ? parent : step, { action: "cancel", step: step.key, seen }, before);
+    this.replay.outbox.push(step.isPast ? parent : step, { action: "cancel", step: step.key, seen }, position);
   }
 }

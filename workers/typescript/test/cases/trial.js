@@ -14,6 +14,21 @@ worker.function("outer", { version }, async (_, ctx) => {
   return ctx.step("pay", body, cents);
 });
 
+const [left, right] = [signalRef("left"), signalRef("right")];
+worker.function("rivals", { version, uses: [left, right] }, async (_, ctx) => {
+  const take = async (signal) => await ctx.waitForSignal(signal.name, signal);
+  await ctx.sleep("buffer", "1s");
+  const chosen = Promise.race([take(left), take(right)]);
+  await ctx.publish("status", "waiting");
+  const race = ctx.race("next", {
+    left: () => ctx.waitForSignal("wait", left),
+    right: () => ctx.waitForSignal("wait", right),
+  });
+  const first = await chosen;
+  await ctx.publish("status", "chosen");
+  return [first, (await race).value];
+});
+
 worker.function("trial", { version, uses: [refund, quit] }, async ({ cents }, ctx) => {
   const { winner } = await ctx.race("period", {
     over: () => ctx.sleep("wait", "30d"),

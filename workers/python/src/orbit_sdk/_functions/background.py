@@ -44,7 +44,8 @@ def check_finished(replay: "Replay", scope: Scope) -> None:
     for request in (replay.open[key] for key in scope.open_steps):
         if replay.listeners.is_busy(request, scope) or any(task.cancelling() for task in _lineage(request.task)):
             continue
-        if _has_lost(request.task) or (request.turn < replay.turn and _is_listener(request.task)):
+        is_in_background = request.turn < replay.turn and _is_listener(request.task)
+        if _has_lost(request.task) or is_in_background or is_poll_with_new_lock(replay, request.task):
             if request.kind not in WAITS:
                 message = "%s of execution %s is still open when %s ends, so it is stopped"
                 log.warning(message, request, replay.task.execution_id, scope.key)
@@ -59,7 +60,7 @@ def check_too_late(replay: "Replay", request: Request) -> None:
     lineage = list(_lineage(request.task))
     # A task that is cancelled itself is cleaning up. Otherwise its creator is about to cancel it.
     is_unwanted = any(task.cancelling() for task in lineage) and not lineage[0].cancelling()
-    if is_unwanted or _has_lost(request.task) or request.scope.is_over:
+    if is_unwanted or _has_lost(request.task) or request.scope.is_over or is_poll_with_new_lock(replay, request.task):
         return
     if request.kind in WORK:
         replay.fail(_describe_unfinished(request))
@@ -90,6 +91,11 @@ def _has_lost(task: Task | None) -> bool:
 def _is_listener(task: Task | None) -> bool:
     """A return stops a background task at a wait. So it also stops it between two waits, or timing would decide."""
     return any(it.has_waited and not it.is_main for it in _lineage(task))
+
+
+def is_poll_with_new_lock(replay: "Replay", task: Task | None) -> bool:
+    """A handler can end the scope and pass its lock to a poll in one turn. Timing must not decide that either."""
+    return task is not None and task.lock_turn == replay.turn and _is_listener(task)
 
 
 class FailedTasks:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 
 from .. import _json
 from .._gen import worker_pb2 as pb
-from .background import WORK, log
+from .background import WORK, is_poll_with_new_lock, log
 from .loop import Scope, Task, current_task
 from .losers import loser_around
 from .names import blocks_around, is_internal, name_path
@@ -171,6 +171,8 @@ class Listeners:
         """True for new work that begins just after the end of its scope, and handles no signal."""
         scope = request.scope
         if scope not in self._endings or self._endings[scope].turn != self._replay.turn or scope.is_finished:
+            return False
+        if is_poll_with_new_lock(self._replay, request.task):
             return False
         is_new_work = (request.kind in WORK or request.enter) and request.key not in self._replay.journal.unrequested
         return bool(is_new_work) and not self._is_in_background(self._current, request.lineage(), scope)

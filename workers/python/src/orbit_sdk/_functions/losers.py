@@ -6,9 +6,7 @@ step, if the code awaits it again. The recorded STEP_CANCELLED puts a replay int
 
 import asyncio
 from dataclasses import dataclass
-from functools import partial
 from itertools import dropwhile
-from operator import is_
 from typing import TYPE_CHECKING, Any
 
 from .._errors import Failure
@@ -131,8 +129,8 @@ class Losers:
             if _rival_of(taken.wait, rivals) or any(it.kind == "race" for it in taken.wait.scope.chain()):
                 self._take_back(taken)
         for wait in losing:
-            if (rival := _rival_of(wait, rivals)) and (not wait.recorded or "returns_signal" in wait.recorded):
-                wait.cancel_entry = replay.emit_cancel(wait, partial(is_, rival))
+            if _rival_of(wait, rivals) and (not wait.recorded or "returns_signal" in wait.recorded):
+                wait.cancel_entry = replay.emit_cancel(wait, is_first=True)
 
     def find_overlooked(self) -> Request | None:
         """A wait whose loser has stored its signal without any effect, before the next round began to wait for it."""
@@ -166,7 +164,7 @@ class Losers:
         self._finished[wait] = holder
         holder.stall_gathers()
         replay.unread.discard(wait)
-        wait.cancel_entry = replay.emit_cancel(wait, lambda _: True)
+        wait.cancel_entry = replay.emit_cancel(wait, is_first=True)
         wait.future = holder.reopen()
         wait.future.add_done_callback(lambda future: self._stop_if_cancelled(wait, future))
         wait.is_forgotten = False

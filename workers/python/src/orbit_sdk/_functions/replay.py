@@ -426,19 +426,18 @@ class Replay:
             self.gate.note_cancel(request, self.loop.ready_tasks())
             self.emit_cancel(request)
 
-    def emit_cancel(
-        self, request: Request, precedes: Callable[[Request | None], bool] | None = None
-    ) -> pb.FunctionEntry | None:
+    def emit_cancel(self, request: Request, *, is_first: bool = False) -> pb.FunctionEntry | None:
         """Cancels a step whose result the code has not read. Returns the entry, unless it would have no effect.
 
-        It goes before the first unsent entry for whose request `precedes` is true.
+        With `is_first`, it precedes all unsent entries after the step's own `add`. Its place must not depend on any
+        other entry, because a replay repeats those that the node has ignored, such as the losers of a race.
         """
         if self.is_void(request.scope):
             return None
         seen = 0 if 0 < request.revocable_seq <= self.results.seen else self.results.seen
         entry = pb.FunctionEntry(action="cancel", step=request.key, seen=seen)
-        following = (index for index, it in enumerate(self._held) if precedes(it.request)) if precedes else iter(())
-        self._held.insert(next(following, len(self._held)), Pending(entry, request.late_root))
+        after_add = (index + 1 for index, it in enumerate(self._held) if it.request is request)
+        self._held.insert(max(after_add, default=0) if is_first else len(self._held), Pending(entry, request.late_root))
         return entry
 
     def awaits_revocation(self, request: Request, result: pb.FunctionStep) -> bool:
