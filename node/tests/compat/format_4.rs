@@ -21,7 +21,7 @@ pub const PREFIX: &str = "f4-";
 const DOCUMENTS: &str = include_str!("documents/format-4.yaml");
 const WEBHOOK_SECRET: &str = "the public test secret of the released stores";
 /// The start of the year 2100.
-const FAR_FUTURE_MS: u64 = 4_102_444_800_000;
+pub const FAR_FUTURE_MS: u64 = 4_102_444_800_000;
 const PLANS: [&str; 4] = ["f4-origin", "f4-rerun", "f4-migrated", "f4-next-run"];
 
 /// The values that a later version needs in order to check the store.

@@ -18,7 +18,7 @@ pub const PREFIX: &str = "f5-";
 
 const DOCUMENTS: &str = include_str!("documents/format-5.yaml");
 const ERASURE: &str = "/v1/admin/erasure";
-const UPDATE_FUNCTION: &str = "/v1/tasks/update-function";
+pub const UPDATE_FUNCTION: &str = "/v1/tasks/update-function";
 /// Execution ids, with their fairness keys.
 const RENDERS: [(&str, &str); 3] = [("f5-a1", "a"), ("f5-a2", "a"), ("f5-b1", "b")];
 /// The executions whose histories do not change until `finish`.
@@ -93,6 +93,7 @@ async fn write_function(node: &Node) -> Value {
     let added = post(node, UPDATE_FUNCTION, &json!({"token": token, "entries": entries})).await;
     assert_eq!(added["applied"], 6, "{added}");
     let journal = read_journal(node, &token).await;
+    assert_eq!(journal.as_object().unwrap().len(), 5, "{journal}");
     let park = json!({"token": token, "cursor": added["cursor"], "entries": [{"action": "park"}]});
     assert_eq!(post(node, UPDATE_FUNCTION, &park).await["ended"], true);
     journal
@@ -102,6 +103,7 @@ async fn finish_function(node: &Node, journal: &Value) {
     assert_eq!(get(node, "/v1/executions/f5-agent/queries/stage").await["value"], 1);
     let token = next_task(node, "agent()").await["token"].take();
     let now = read_journal(node, &token).await;
+    assert_eq!(now.as_object().unwrap().len(), 5, "{now}");
     assert!(contains(&now, journal), "the journal was {journal}, and is {now}");
     approve(node, "f5-agent").await;
     let update = post(node, UPDATE_FUNCTION, &json!({"token": token, "free_slots": 1})).await;
@@ -115,10 +117,9 @@ async fn finish_function(node: &Node, journal: &Value) {
 }
 
 /// The steps by key, because a journal has no promised order.
-async fn read_journal(node: &Node, token: &Value) -> Value {
+pub async fn read_journal(node: &Node, token: &Value) -> Value {
     let page = post(node, UPDATE_FUNCTION, &json!({"token": token, "journal_after": ""})).await;
     let steps = page["steps"].as_array().unwrap();
-    assert_eq!(steps.len(), 5, "{page}");
     Value::Object(steps.iter().map(|step| (step["step"].as_str().unwrap().to_owned(), step.clone())).collect())
 }
 
@@ -203,7 +204,10 @@ async fn finish_limits(node: &Node, completion_token: &str) {
     output(node, "f5-debounced").await;
 }
 
-async fn complete(node: &Node, task_name: &str, result: &str) {
-    let body = json!({"token": next_task(node, task_name).await["token"], "output": result});
+/// Completes the next task with this name, and returns it.
+pub async fn complete(node: &Node, task_name: &str, result: &str) -> Value {
+    let task = next_task(node, task_name).await;
+    let body = json!({"token": task["token"], "output": result});
     assert_eq!(post(node, "/v1/tasks/complete", &body).await["accepted"], true);
+    task
 }

@@ -6,6 +6,7 @@
 //!                  descriptor.binpb  the .proto files, which orbit-proto compares with the current ones
 //!                  format-4.json     from 0.8.0 on, responses about the data of cluster format 4
 //!                  format-5.json     from 0.9.0 on, the same for cluster format 5
+//!                  format-6.json     from 0.10.0 on, the same for cluster format 6
 //!                  histories/        <execution>.<run>.jsonl and their documents, which orbit-workflow replays
 //!                  openapi.json.gz   from 0.8.0 on, the OpenAPI document, which later ones may only extend
 //!                  states/           the responses to `show` for finished executions
@@ -17,6 +18,7 @@
 
 mod format_4;
 mod format_5;
+mod format_6;
 mod stories;
 
 use std::fs;
@@ -61,9 +63,20 @@ pub fn compat() -> PathBuf {
 }
 
 async fn open(dir: TempDir) -> Node {
-    let server = Server::start_alone(&config(&dir, &SETTINGS), Exposure::Loopback).await.unwrap();
+    open_with(dir, &[]).await
+}
+
+async fn open_with(dir: TempDir, overrides: &[(&'static str, &str)]) -> Node {
+    let settings = [&SETTINGS[..], overrides].concat();
+    let server = Server::start_alone(&config(&dir, &settings), Exposure::Loopback).await.unwrap();
     tokio::time::timeout(PATIENCE, server.ready()).await.expect("each shard gets a leader");
     Node { server, dir }
+}
+
+/// Stops a node, and returns its directory.
+async fn stop(Node { server, dir }: Node) -> TempDir {
+    server.stop().await.unwrap();
+    dir
 }
 
 /// The events of a run, as raw JSON.
@@ -112,6 +125,9 @@ async fn released_stores_open_and_finish_their_executions() {
         }
         if version.join(format_5::FILE).exists() {
             finish_format_5(&node, &version).await;
+        }
+        if version.join(format_6::FILE).exists() {
+            finish_format_6(&node, &version).await;
         }
         assert_eq!(node.server.index_faults().unwrap(), Vec::<String>::new(), "{}", version.display());
         node.server.stop().await.unwrap();
@@ -261,6 +277,13 @@ async fn finish_format_5(node: &Node, version: &Path) {
     format_5::finish(node, &serde_json::from_slice(&record).unwrap()).await;
 }
 
+async fn finish_format_6(node: &Node, version: &Path) {
+    let record = fs::read(version.join(format_6::FILE)).unwrap();
+    let record: format_6::Record = serde_json::from_slice(&record).unwrap();
+    format_6::finish(node, &record).await;
+    record.changes.check(&version.join("store"));
+}
+
 async fn finish_executions(node: &Node, is_since_0_2: bool) {
     let worker = Worker::register(node).await;
     // Repeating a stored start creates nothing. The stored definition can also start new executions.
@@ -312,9 +335,14 @@ pub fn copy(from: &Path, to: &Path) {
 async fn current_version_writes_usable_release_data() {
     let kept = tempfile::tempdir().unwrap();
     let target = std::env::var_os("ORBIT_COMPAT").map_or_else(|| kept.path().to_owned(), PathBuf::from);
-    let dir = tempfile::tempdir().unwrap();
-    let node = open(dir).await;
-    // This comes first, because its erasure purges the logs.
+    let node = open(tempfile::tempdir().unwrap()).await;
+    let expired_cursor = format_6::prepare(&node).await;
+    let dir = stop(node).await;
+    format_6::expire_changes(&dir.path().join("data"), &expired_cursor);
+    let node = open_with(dir, &format_6::SLOW_BATCHES).await;
+    // This comes first, because it waits for a deadline, and the others leave timers that must not fire yet.
+    let mut format_6 = format_6::write(&node, expired_cursor).await;
+    // This precedes the older formats, because its erasure purges the logs.
     let record = format_5::write(&node).await;
     fs::write(target.join(format_5::FILE), serde_json::to_string_pretty(&record).unwrap() + "\n").unwrap();
     // This precedes `play`, because the tasks that it leaves in flight are requeued after the session timeout.
@@ -327,7 +355,8 @@ async fn current_version_writes_usable_release_data() {
     for (name, document) in stories::DOCUMENTS {
         fs::write(target.join("histories").join(format!("{name}.yaml")), document).unwrap();
     }
-    let is_story = |id: &String| !id.starts_with(format_4::PREFIX) && !id.starts_with(format_5::PREFIX);
+    let prefixes = [format_4::PREFIX, format_5::PREFIX, format_6::PREFIX];
+    let is_story = |id: &String| !prefixes.iter().any(|prefix| id.starts_with(prefix));
     for id in ids(&node).await.into_iter().filter(is_story) {
         let runs = get(&node, &format!("/v1/executions/{id}/runs")).await;
         for run in runs["runs"].as_array().unwrap() {
@@ -345,11 +374,12 @@ async fn current_version_writes_usable_release_data() {
     let mut openapi = GzEncoder::new(Vec::new(), Compression::best());
     openapi.write_all(get(&node, "/v1/openapi.json").await.to_string().as_bytes()).unwrap();
     fs::write(target.join("openapi.json.gz"), openapi.finish().unwrap()).unwrap();
-    let Node { server, dir } = node;
-    server.stop().await.unwrap();
+    format_6.batches.start(&node).await;
+    fs::write(target.join(format_6::FILE), serde_json::to_string_pretty(&format_6).unwrap() + "\n").unwrap();
     // Restart once, which flushes the write-ahead logs into table files. A later version must read both kinds of file.
-    let Node { server, dir } = open(dir).await;
-    server.stop().await.unwrap();
+    let node = open_with(stop(node).await, &format_6::SLOW_BATCHES).await;
+    format_6.batches.assert_unfinished(&node).await;
+    let dir = stop(node).await;
     copy(&dir.path().join("data"), &target.join("store"));
     // Run the checks that a later version will run on this data.
     let node = open(dir).await;
@@ -358,5 +388,6 @@ async fn current_version_writes_usable_release_data() {
     finish_executions(&node, true).await;
     finish_format_4(&node, &target).await;
     finish_format_5(&node, &target).await;
+    finish_format_6(&node, &target).await;
     node.server.stop().await.unwrap();
 }
