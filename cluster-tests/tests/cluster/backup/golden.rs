@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! NAME/files/           an encrypted backup with its log archive
+//! NAME/format-6.json    from 0.10.0 on, the change feed of the executions with data of cluster format 6
 //! NAME/function.json    from 0.9.0 on, the history of a parked durable function
 //! NAME/histories.json   the events of each execution at the last restore point
 //! ```
@@ -21,8 +22,8 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use super::{
-    Histories, backup_config, call, create_backup, get_backup, next_restore_point, read_histories, restore, resume,
-    spawn_worker,
+    Histories, backup_config, call, create_backup, get_backup, golden_format_6, next_restore_point, read_histories,
+    restore, resume, spawn_worker,
 };
 use crate::cluster::scene::{SHARDS, Scene, launch, until, world};
 use crate::support::{PATIENCE, caller};
@@ -96,7 +97,9 @@ fn golden_backups_restore_and_finish_their_executions() {
 fn config(world: &World) -> Config {
     let key_file = world.dir().join("backup.key");
     fs::write(&key_file, KEY).unwrap();
-    backup_config(&world.dir().join("files")).with("backup.key_file", key_file.to_str().unwrap())
+    let config = backup_config(&world.dir().join("files")).with("backup.key_file", key_file.to_str().unwrap());
+    // The restored node needs this too, or it would expire the old changes.
+    config.with("changes.retention", "36500d")
 }
 
 /// Copies the folder `files` from one folder to another.
@@ -183,6 +186,9 @@ async fn write(world: &World, folder: &Path) {
     follow(&scene, "finished").await;
     post(&scene, "/v1/executions", json!({"workflow": "agent", "execution_id": "agent", "fairness_key": "a"})).await;
     park_function(&scene, "main.wait@1").await;
+    let [in_image, in_archive] = golden_format_6::PARTS;
+    scene.load.deploy(golden_format_6::DOCUMENT).await;
+    golden_format_6::write(&scene, in_image).await;
     caller::start(shared, &mut client, "asleep", "nap", &input).await;
     let id = create_backup(&scene).await;
     until("the backup is complete", async || get_backup(&scene, &id).await["status"] == "COMPLETE").await;
@@ -193,6 +199,8 @@ async fn write(world: &World, folder: &Path) {
     post(&scene, "/v1/executions/agent/signals/go?dedup_id=1", json!({})).await;
     park_function(&scene, "main.wait@2").await;
     let function = read_agent(&scene, "/history").await["events"].take();
+    golden_format_6::write(&scene, in_archive).await;
+    let format_6 = golden_format_6::record(&scene).await;
     let histories = scene.load.histories().await;
     next_restore_point(&scene, &id).await;
     assert_eq!(scene.load.histories().await, histories, "an execution advanced during the last restore point");
@@ -205,6 +213,7 @@ async fn write(world: &World, folder: &Path) {
     let events: BTreeMap<_, Vec<_>> = events.collect();
     fs::write(folder.join("histories.json"), format!("{:#}\n", json!(events))).unwrap();
     fs::write(folder.join(FUNCTION_FILE), format!("{function:#}\n")).unwrap();
+    fs::write(folder.join(golden_format_6::FILE), format!("{format_6:#}\n")).unwrap();
 }
 
 async fn check(world: &World, folder: &Path) {
@@ -238,11 +247,14 @@ async fn check(world: &World, folder: &Path) {
     if folder.join(FUNCTION_FILE).exists() {
         finish_function(&scene, &folder.join(FUNCTION_FILE)).await;
     }
+    if folder.join(golden_format_6::FILE).exists() {
+        golden_format_6::finish(&scene, &folder.join(golden_format_6::FILE)).await;
+    }
     scene.admin_check(&scene.nodes[0]).await;
 }
 
 /// True if `new` equals `old`, except for object fields that a later version has added.
-fn contains(new: &Value, old: &Value) -> bool {
+pub fn contains(new: &Value, old: &Value) -> bool {
     match (new, old) {
         (Value::Object(_), Value::Object(old)) => old.iter().all(|(name, old)| contains(&new[name], old)),
         (Value::Array(new), Value::Array(old)) => {

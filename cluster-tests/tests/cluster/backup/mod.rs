@@ -1,10 +1,12 @@
 //! Backups and restores.
 //!
 //! - `drill`: a backup is taken during kills, and restored to clusters of other sizes;
-//! - `golden`: the backups that earlier versions wrote are restored.
+//! - `golden`: the backups that earlier versions wrote are restored;
+//! - `golden_format_6`: the data of cluster format 6 in those backups.
 
 mod drill;
 mod golden;
+mod golden_format_6;
 
 use std::collections::BTreeMap;
 use std::path::Path;
