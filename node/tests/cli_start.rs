@@ -57,6 +57,31 @@ fn start_wait_prints_the_result() {
 }
 
 #[test]
+fn start_wait_states_the_age_of_a_repeat_and_accepts_its_refusal() {
+    let server = Fake::new(|seen| match seen.before {
+        0 => refusal(503, "NO_LEADER", "no leader"),
+        1 => None,
+        _ => refusal(404, "NOT_FOUND", "it may have expired"),
+    });
+    let (_, err, code) = server.orbit(&["start", "w", "--wait"]);
+    assert_eq!((err.as_str(), code), ("error: NOT_FOUND: it may have expired\n", 1));
+    let has_age: Vec<_> = server.seen().iter().map(|seen| seen.retry_age_ms.is_some()).collect();
+    assert_eq!(has_age, [false, false, true]);
+}
+
+#[test]
+fn start_wait_says_that_the_execution_continues_if_the_wait_fails() {
+    for (answer, status) in [(None, 3), (refusal(403, "FORBIDDEN", "may not read"), 1)] {
+        let is_refused = answer.is_some();
+        let started = r#"{"execution_id":"e1","run":1,"created":true}"#;
+        let server = Fake::new(move |seen| if seen.method == "POST" { ok(started) } else { answer.clone() });
+        let (out, err, code) = server.orbit(&["start", "w", "--wait", "--output", "json", "--retry-for", "0"]);
+        assert!(err.ends_with("e1 has started and continues: follow it with `orbit watch e1`\n"), "{err}");
+        assert_eq!((err.contains("try again"), out.contains("FORBIDDEN"), code), (false, is_refused, status));
+    }
+}
+
+#[test]
 fn start_wait_needs_one_request_and_falls_back_on_an_older_node() {
     let server = Fake::new(|_| ok(&format!(r#"{{"execution_id":"e1","run":1,"created":true,"state":{DONE}}}"#)));
     let (current, is_current) = (starts_and_ends(DONE), |body: &str| !body.contains("wait_ms"));

@@ -30,6 +30,9 @@ pub struct Call {
     pub(super) timeout: Duration,
     /// An error status that still has a regular response body.
     pub(super) accepted_status: Option<u16>,
+    /// True if a repeat states the time since the first attempt that may have been applied.
+    pub(super) sends_retry_age: bool,
+    pub(super) retry_age: Option<Duration>,
     is_read: bool,
 }
 
@@ -38,6 +41,8 @@ impl Call {
         let path = path.into_iter().map(str::to_owned).collect();
         Self {
             accepted_status: None,
+            sends_retry_age: false,
+            retry_age: None,
             is_read: method == Method::GET,
             method,
             path,
@@ -101,6 +106,11 @@ impl Call {
         Self { is_read: true, ..self }
     }
 
+    /// Makes each repeat state its age, so that the node does not start an expired execution again.
+    pub fn with_retry_age(self) -> Self {
+        Self { sends_retry_age: true, ..self }
+    }
+
     /// Sets the response timeout.
     pub fn within(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
@@ -110,6 +120,10 @@ impl Call {
     pub fn accepting(mut self, status: u16) -> Self {
         self.accepted_status = Some(status);
         self
+    }
+
+    pub(super) fn repeated_after(&self, age: Duration) -> Self {
+        Self { retry_age: Some(age), ..self.clone() }
     }
 
     /// True for read-only requests.

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use orbit_server::internal::{
-    ClientFiles, GRPC_PORT_HEADER, Resolver, USER_AGENT, WARNING_HEADER, Watched, with_advice,
+    ClientFiles, GRPC_PORT_HEADER, RETRY_AGE_HEADER, Resolver, USER_AGENT, WARNING_HEADER, Watched, with_advice,
 };
 use reqwest::Url;
 use serde::de::DeserializeOwned;
@@ -146,11 +146,17 @@ impl Client {
         let mut unknown_outcome = None;
         // Keep the last error response, because it explains more than a later connection error.
         let mut refused = None;
+        let mut first_sent: Option<Instant> = None;
         for tries in 1.. {
-            let error = match self.once(call).await {
+            let sent = Instant::now();
+            let repeat = first_sent.map(|first| call.repeated_after(first.elapsed()));
+            let error = match self.once(repeat.as_ref().unwrap_or(call)).await {
                 Ok(result) => return Ok(result),
                 Err(error) => error,
             };
+            if call.sends_retry_age && !error.had_no_effect() {
+                first_sent = first_sent.or(Some(sent));
+            }
             let may_retry = if error.had_no_effect() {
                 error.is_transient()
             } else {
@@ -196,6 +202,9 @@ impl Client {
         let mut request = self.http.get().request(call.method.clone(), url).query(&call.query);
         if let Some(token) = self.credentials.token().map_err(Error::Credentials)? {
             request = request.bearer_auth(token);
+        }
+        if let Some(age) = call.retry_age {
+            request = request.header(RETRY_AGE_HEADER, age.as_millis().to_string());
         }
         if let Some((media_type, body)) = &call.body {
             request = request.header("content-type", *media_type).body(body.clone());

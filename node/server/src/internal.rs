@@ -25,7 +25,7 @@ pub use crate::http::transcode::Json;
 pub use crate::net::USER_AGENT;
 pub use crate::net::resolver::Resolver;
 pub use crate::private_files::create_dir as create_private_dir;
-pub use crate::protocol::{GRPC_PORT_HEADER, WARNING_HEADER, secret_issuer};
+pub use crate::protocol::{GRPC_PORT_HEADER, RETRY_AGE_HEADER, WARNING_HEADER, secret_issuer};
 pub use crate::reload::Watched;
 pub use crate::replicas::{parse_count, redundancy_loss};
 pub use crate::schema::reflect;
@@ -79,6 +79,7 @@ pub fn routers(
         grpc_health,
         webhook_base_url: None,
         data_dir: None,
+        retention: orbit_actors::engine::Settings::default().retention,
     });
     let (http, grpc) = service.routers(Names::new(vec![name.to_owned()]), Arc::default());
     (hooks::mount(http, &service), grpc)

@@ -10,6 +10,9 @@ pub const GRPC_PORT_HEADER: &str = "x-orbit-grpc-port";
 /// to an empty poll has no body.
 pub const WARNING_HEADER: &str = "orbit-warning";
 
+/// Header of a repeated start: the milliseconds since the first attempt that may have reached a node.
+pub const RETRY_AGE_HEADER: &str = "orbit-retry-age-ms";
+
 /// The name of the sender of a webhook scheme, if that sender issues the secret itself.
 pub fn secret_issuer(scheme: &str) -> Option<&'static str> {
     ["Stripe", "Slack", "Twilio"].into_iter().find(|sender| sender.eq_ignore_ascii_case(scheme))

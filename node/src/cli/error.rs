@@ -31,6 +31,8 @@ pub(crate) enum Error {
     OutcomeUnknown { message: String, next: String },
     #[error("NO_LEADER: the report is partial; it omits these shards: {0}. `orbit cluster` shows which nodes are down")]
     PartialReport(String),
+    #[error("{}; execution {id} has started and continues: follow it with `orbit watch {id}`", wait_message(.error))]
+    WaitFailed { error: Box<client::Error>, id: String },
     #[error("NO_REPLY: {0}")]
     NoReply(String),
     #[error("STILL_NULL: {query} of {id} was still null after {waited}; wait longer, or check `orbit show {id}`")]
@@ -149,6 +151,17 @@ fn client_message(error: &client::Error) -> String {
     }
 }
 
+/// Formats the error of a wait without the usual advice, which would suggest repeating the start.
+fn wait_message(error: &client::Error) -> String {
+    match error {
+        client::Error::Unreachable { address, why } | client::Error::NoResponse { address, why } => {
+            format!("UNREACHABLE: {address} did not respond: {why}")
+        }
+        client::Error::Refused(refusal) => format!("{}: {}", refusal.code, refusal.message),
+        other => other.to_string(),
+    }
+}
+
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
         match failure {
@@ -172,6 +185,7 @@ impl Error {
             | Self::NotConfirmed(_)
             | Self::NoHistory { .. } => ExitStatus::WrongUsage,
             Self::OutcomeUnknown { .. } => ExitStatus::Unknown,
+            Self::WaitFailed { error, .. } => Self::Client((**error).clone()).exit_status(),
             Self::Client(client::Error::Address { .. } | client::Error::Credentials(_)) | Self::Config(_) => {
                 ExitStatus::WrongUsage
             }
@@ -189,6 +203,16 @@ impl Error {
                 Self::Client(client::Error::OutcomeUnknown { message, execution_id: Some(id.to_owned()) })
             }
             other => other,
+        }
+    }
+
+    /// Says that the execution has started, in the error of the wait for it.
+    pub(super) fn after_start(self, id: &str) -> Self {
+        match self {
+            Self::Client(error) if error.code() != Some("NOT_FOUND") => {
+                Self::WaitFailed { error: Box::new(error), id: id.to_owned() }
+            }
+            other => other.with_hint("NOT_FOUND", "it had started, and has expired or was deleted"),
         }
     }
 

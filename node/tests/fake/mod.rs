@@ -21,6 +21,7 @@ pub struct Seen {
     pub body: String,
     pub authorization: String,
     pub media_type: String,
+    pub retry_age_ms: Option<String>,
     /// Number of earlier requests to this path.
     pub before: usize,
 }
@@ -94,6 +95,7 @@ async fn record(request: Request, list: &Mutex<Vec<Seen>>) -> Seen {
         body: String::from_utf8(body.to_vec()).expect("UTF-8"),
         authorization: header("authorization").unwrap_or_default(),
         media_type: header("content-type").unwrap_or_default(),
+        retry_age_ms: header("orbit-retry-age-ms"),
     };
     list.push(seen.clone());
     seen

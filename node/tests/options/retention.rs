@@ -31,6 +31,31 @@ fn retained_execution_outlives_its_retention_and_deletions_until_it_is_released(
 }
 
 #[test]
+fn repeated_start_does_not_create_an_execution_that_may_have_expired() {
+    let shop = Shop::new(&[&document("order", BRIEF), &document("open", WAITS)]);
+    let repeat = |workflow: &str, input: u8, age_ms: &str| {
+        let body = json!({"workflow": workflow, "execution_id": workflow, "input": {"n": input}, "wait_ms": 0});
+        let request = Ask::new("POST", "/v1/executions").header("orbit-retry-age-ms", age_ms);
+        request.json(&body.to_string()).send(shop.node.http)
+    };
+    let first = json!({"workflow": "order", "execution_id": "order", "input": {"n": 1}, "wait_ms": 0});
+    assert_eq!(shop.send("executions", first.clone()).status, 201);
+    let found = repeat("order", 1, "5").json();
+    assert_eq!((&found["created"], &found["state"]["status"]), (&json!(false), &json!("RUNNING")));
+    assert_eq!(repeat("order", 2, "5").code(), "EXECUTION_EXISTS");
+    shop.succeed("work");
+    eventually("the retention", || shop.ids("since=0").is_empty().then_some(()));
+    let refused = repeat("order", 1, "1500");
+    assert_eq!(refused.code(), "NOT_FOUND");
+    assert_says(refused.text(), "execution order does not exist, but an earlier attempt");
+    // Without the header, the id is reused.
+    assert_eq!(shop.send("executions", first).status, 201);
+    // The node's retention of 30 days applies to the other workflow.
+    assert_eq!(repeat("open", 1, "2592000000").code(), "NOT_FOUND");
+    assert_eq!(repeat("open", 1, "60000").status, 201);
+}
+
+#[test]
 fn batch_deletes_what_ended_before_a_time_except_what_is_retained() {
     let shop = Shop::new(&[&document("order", "steps: [{id: work, task: t}]"), &document("open", WAITS)]);
     shop.start("open", "open");

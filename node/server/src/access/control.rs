@@ -20,6 +20,7 @@ use crate::auth::{Authenticator, CLIENT_RIGHTS, ClientScope, Login, Right, Role,
 use crate::connection::Connection;
 use crate::error::{Code, Error, Result};
 use crate::operation::{Payloads, Permission, Spec};
+use crate::protocol::RETRY_AGE_HEADER;
 
 /// Limits on reading the body of a refused request.
 const DISCARD_TIME_MAX: Duration = Duration::from_secs(1);
@@ -42,6 +43,8 @@ pub(crate) struct Access {
     is_callback: bool,
     /// The caller's W3C trace context.
     pub(crate) traceparent: Option<String>,
+    /// Present if the request is a repeat: the time since its first attempt that may have reached a node.
+    pub(crate) retry_age: Option<Duration>,
     /// True once the request's audit record is written, or if it needs none.
     audited: AtomicBool,
     /// Present if the request is an audited read: the creation time of its execution, or 0.
@@ -88,19 +91,18 @@ impl AccessControl {
             }
             None => None,
         };
-        let (control, traceparent) = (Arc::clone(self), traceparent(request.headers()));
         // Do not audit a refused callback: anyone could fill the log that way, and the path contains the token.
         let is_callback = spec.permission == Permission::CompletionToken;
         let (audited, caller_left) = (is_callback.into(), CancellationToken::new());
-        let read_created_at_ms = self.audits_read(spec).then(AtomicU64::default);
         let access = Arc::new(Access {
-            control,
+            control: Arc::clone(self),
             connection,
             login,
             is_callback,
-            traceparent,
+            traceparent: traceparent(request.headers()),
+            retry_age: retry_age(request.headers()),
             audited,
-            read_created_at_ms,
+            read_created_at_ms: self.audits_read(spec).then(AtomicU64::default),
             caller_left,
         });
         let allowed = access.check_operation(spec);
@@ -150,6 +152,12 @@ fn refuse(request: Request, error: Error) -> Result<Response> {
         discard(request.into_body(), DISCARD_BYTES_MAX, DISCARD_TIME_MAX);
     }
     Err(error)
+}
+
+/// The age of a repeated request. A malformed one counts as the highest, which is the safe choice.
+fn retry_age(headers: &HeaderMap) -> Option<Duration> {
+    let age_ms = headers.get(RETRY_AGE_HEADER)?.to_str().ok().and_then(|text| text.parse().ok());
+    Some(age_ms.map_or(Duration::MAX, Duration::from_millis))
 }
 
 /// Returns the `traceparent` header, unless it is malformed. Header versions after `00` may have extra fields at the

@@ -1,6 +1,7 @@
 //! [`Service`], through which API handlers access the node.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::Router;
 use orbit_actors::api::NodeCondition;
@@ -40,6 +41,8 @@ pub(crate) struct Node {
     /// The text before `/hooks/` in the URL of a webhook, if it is known.
     pub(crate) webhook_base_url: Option<String>,
     pub(crate) data_dir: Option<std::path::PathBuf>,
+    /// Retention for workflows that set none.
+    pub(crate) retention: Duration,
 }
 
 /// A handle that acts on a node on behalf of one caller. Clones are cheap.

@@ -94,6 +94,7 @@ pub mod grpc {
             grpc_health: publisher.clone(),
             webhook_base_url: node.webhook_base_url.clone(),
             data_dir: node.data_dir.clone(),
+            retention: node.retention,
         });
         Ok((service.routers(names, Arc::default()).1, publisher))
     }

@@ -76,6 +76,7 @@ impl<E: Environment> Service<E> {
             grpc_health,
             webhook_base_url: None,
             data_dir: None,
+            retention: orbit_actors::engine::Settings::default().retention,
         }))
     }
 

@@ -157,6 +157,7 @@ impl<'a> Startup<'a> {
             grpc_health: HealthPublisher::new(),
             webhook_base_url: config.webhook_base_url(listeners.webhooks_address),
             data_dir: Some(config.data_dir.clone()),
+            retention: config.retention,
         });
         listeners.webhooks_switch.set(hooks::listener_router(&service, self.security.access.clone()));
         let (http, grpc) = service.routers(Names::new(config.http_names.clone()), self.security.access);

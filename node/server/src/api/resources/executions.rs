@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 use workflow::internal::working::replacement_in;
 
+use super::repeated_start;
 use super::runs::RunQuery;
 use crate::access::audit::Change;
 use crate::api::filter::{self, Filter};
@@ -42,6 +43,7 @@ const START: Spec = Spec {
     errors: &[
         Code::InvalidExecutionId,
         Code::InvalidInput,
+        Code::NotFound,
         Code::WorkflowNotFound,
         Code::ExecutionExists,
         Code::ClusterFormat,
@@ -145,7 +147,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
     ];
     registry
         .add_http(&START, start_http)
-        .parameters(&["traceparent"])
+        .parameters(&["traceparent", "retry_age"])
         .body(Required("StartBody"))
         .returns(&[200, 201], Json("Started"))
         .grpc(start_grpc);
@@ -166,13 +168,25 @@ pub(crate) async fn start(service: &Service, request: StartExecution) -> Result<
 async fn start_at(service: &Service, request: StartExecution, time: Option<StartTime>, waits: bool) -> Result<Started> {
     let (workflow, requested_id) = (Some(request.workflow.clone()), request.execution_id.clone());
     let allowed = if waits { service.access().require(Right::Read) } else { Ok(()) };
-    let started = match allowed.and_then(|()| check_start(service, &request)).map(|()| time) {
-        Ok(None) => service.engine().start(request).await.map_err(Error::from),
-        Ok(Some(time)) => service.engine().start_delayed(request, time).await.map_err(Error::from),
+    let started = match allowed.and_then(|()| check_start(service, &request)) {
+        Ok(()) => find_or_create(service, request, time).await,
         Err(error) => Err(error),
     };
     let execution_id = started.as_ref().map_or(requested_id, |started| Some(started.execution_id.clone()));
     service.access().audit(&Change { execution_id, workflow, ..Change::of(&START) }, started)
+}
+
+async fn find_or_create(service: &Service, request: StartExecution, time: Option<StartTime>) -> Result<Started> {
+    // Boxed, so that this rare path does not enlarge the future of every start.
+    if let Some(age) = service.access().retry_age
+        && let Some(found) = Box::pin(repeated_start::find(service, &request, age)).await?
+    {
+        return Ok(found);
+    }
+    Ok(match time {
+        None => service.engine().start(request).await?,
+        Some(time) => service.engine().start_delayed(request, time).await?,
+    })
 }
 
 /// The state after the wait of a start. A failed wait yields `None`: an error would suggest that the start had failed.

@@ -30,6 +30,7 @@ mod placement;
 mod previews;
 mod problems;
 mod queues;
+mod repeated_start;
 mod replies;
 mod reruns;
 mod restore;

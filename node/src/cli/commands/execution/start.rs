@@ -81,9 +81,13 @@ const FIRST_WAIT_MS: u64 = 250;
 /// Sends a start. A node before 0.9.0 refuses `wait_ms`, and so does any node if the caller may not read.
 async fn send(client: &Client, mut request: Request<'_>) -> Result<Response, client::Error> {
     loop {
-        let result = client.send(&Call::post(["v1", "executions"], Idempotency::Idempotent).json(&request)).await;
+        let call = Call::post(["v1", "executions"], Idempotency::Idempotent).json(&request);
+        let call = if request.wait_ms.is_some() { call.with_retry_age() } else { call };
+        let result = client.send(&call).await;
         let is_refused = matches!(&result, Err(error @ client::Error::Refused(_)) if !error.is_transient());
-        if !is_refused || request.wait_ms.take().is_none() {
+        // An earlier attempt may have run the execution, and an ordinary start would run it again.
+        let may_have_expired = matches!(&result, Err(error) if error.code() == Some("NOT_FOUND"));
+        if !is_refused || may_have_expired || request.wait_ms.take().is_none() {
             return result;
         }
     }
@@ -138,11 +142,18 @@ impl RemoteCommand for Start {
             output.line(self.describe(&started));
             output.flush();
         }
-        let response = match final_state(&response)? {
-            Some(state) => state,
-            None if self.follow => follow::wait_for_successor(client, &started.execution_id).await?,
-            None => follow::wait(client, &started.execution_id).await?,
+        let waited = match final_state(&response)? {
+            Some(state) => Ok(state),
+            None if self.follow => follow::wait_for_successor(client, &started.execution_id).await,
+            None => follow::wait(client, &started.execution_id).await,
         };
+        let response = waited.map_err(|error| {
+            let error = error.after_start(&started.execution_id);
+            if let Error::WaitFailed { error, .. } = &error {
+                self.remote.show_refusal(&Error::Client((**error).clone()), output);
+            }
+            error
+        })?;
         let state: State = response.read()?;
         match self.remote.output {
             OutputFormat::Table if self.quiet => {}
