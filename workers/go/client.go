@@ -132,21 +132,30 @@ func (c *Client) StartAfter(
 // StartAndWait is [Client.Start] and then [Execution.Result], in one request if the execution is short.
 // The end of ctx does not cancel the execution, so set an id to find it again.
 func (c *Client) StartAndWait(ctx context.Context, workflow string, input any, options StartOptions, target any) error {
-	options.ID = cmp.Or(options.ID, rand.Text())
-	request := &apipb.StartExecutionRequest{Workflow: workflow, WaitMs: optional[uint64](firstWaitMs)}
+	id := cmp.Or(options.ID, rand.Text())
+	request := &apipb.StartExecutionRequest{Workflow: workflow, ExecutionId: &id, WaitMs: optional[uint64](firstWaitMs)}
 	execution, state, err := c.startWithState(ctx, request, input, options)
 	// A node refuses the whole request if the caller may not read.
-	var refusal *RequestError
-	if errors.As(err, &refusal) && refusal.Code == "FORBIDDEN" {
-		execution, err = c.Start(ctx, workflow, input, options)
+	var failure *RequestError
+	if errors.As(err, &failure) && failure.Code == "FORBIDDEN" {
+		execution, err = c.start(ctx, &apipb.StartExecutionRequest{Workflow: workflow, ExecutionId: &id}, input, options)
+	}
+	if errors.As(err, &failure) && failure.transient() {
+		return fmt.Errorf("%w; it may have started", err)
 	}
 	if err != nil {
 		return err
 	}
 	if isFinished(state) {
-		return execution.output(ctx, state, target)
+		err = execution.output(ctx, state, target)
+	} else {
+		err = execution.Result(ctx, target)
 	}
-	return execution.Result(ctx, target)
+	var end *ExecutionError
+	if err == nil || errors.As(err, &end) {
+		return err
+	}
+	return fmt.Errorf("%w; execution %s has started", err, execution.ID)
 }
 
 func (c *Client) start(
@@ -167,12 +176,17 @@ func (c *Client) startWithState(
 	if options.Traceparent != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, "traceparent", options.Traceparent)
 	}
-	id := cmp.Or(options.ID, rand.Text())
+	id := cmp.Or(options.ID, request.GetExecutionId(), rand.Text())
 	request.Input, request.ExecutionId, request.Version = data, optional(id), optional(options.Version)
 	request.Priority, request.FairnessKey = optional(options.Priority), optional(options.FairnessKey)
 	var response apipb.StartExecutionResponse
-	if err := c.call(ctx, apipb.OrbitService_StartExecution_FullMethodName, request, &response); err != nil {
+	policy := callPolicy{idempotent: true, withAge: request.WaitMs != nil, timeout: attemptTimeout}
+	if err := c.send(ctx, apipb.OrbitService_StartExecution_FullMethodName, request, &response, policy); err != nil {
 		return nil, nil, fmt.Errorf("starting execution %s: %w", id, err)
+	}
+	// A generated id cannot have run before a restore.
+	if response.GetWarning() != "" && options.ID != "" {
+		slog.Warn("orbit: " + response.GetWarning())
 	}
 	// An interceptor may have changed the id. If a random one exists, an earlier attempt created it.
 	created := response.Created || options.ID == "" && response.ExecutionId == id

@@ -8,6 +8,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -23,6 +24,8 @@ import (
 type callPolicy struct {
 	// A request that is not idempotent is retried only if it had no effect.
 	idempotent bool
+	// withAge makes a repeat state its age, so that the node does not start an expired execution again.
+	withAge bool
 	// timeout limits each attempt, unless it is zero.
 	timeout time.Duration
 	options []grpc.CallOption
@@ -57,11 +60,13 @@ func (c *Client) send(ctx context.Context, method string, request, response prot
 func (c *Client) retry(ctx context.Context, call *Call, policy callPolicy) error {
 	var delays backoff
 	var firstFailure time.Time
+	var firstSent time.Time // The first attempt that may have reached a node.
 	mayRetryToken := true
 	for {
 		node := c.current.Load()
+		sent := time.Now()
 		failure, err := c.nodes.authorized(ctx, &mayRetryToken, func(token grpc.CallOption) *RequestError {
-			return c.attempt(ctx, node, call, policy, token)
+			return c.attempt(withRetryAge(ctx, firstSent), node, call, policy, token)
 		})
 		if failure == nil {
 			return err
@@ -70,6 +75,9 @@ func (c *Client) retry(ctx context.Context, call *Call, policy callPolicy) error
 			return failure
 		}
 		c.current.CompareAndSwap(node, (node+1)%int32(len(c.conns)))
+		if policy.withAge && !failure.hadNoEffect() {
+			firstSent = cmp.Or(firstSent, sent)
+		}
 		firstFailure = cmp.Or(firstFailure, time.Now())
 		if ctx.Err() == nil && (time.Since(firstFailure) > c.retryFor || !policy.idempotent && !failure.hadNoEffect()) {
 			return failure
@@ -82,6 +90,14 @@ func (c *Client) retry(ctx context.Context, call *Call, policy callPolicy) error
 			return fmt.Errorf("%w (last attempt: %w)", ctx.Err(), failure)
 		}
 	}
+}
+
+func withRetryAge(ctx context.Context, firstSent time.Time) context.Context {
+	if firstSent.IsZero() {
+		return ctx
+	}
+	ageMs := strconv.FormatInt(time.Since(firstSent).Milliseconds(), 10)
+	return metadata.AppendToOutgoingContext(ctx, "orbit-retry-age-ms", ageMs)
 }
 
 func (c *Client) attempt(

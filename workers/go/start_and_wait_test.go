@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/protobuf/proto"
 
 	"orbit-sdk/orbit/api"
@@ -59,4 +61,32 @@ func TestStartAndWaitEndsWithItsContext(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	equal(t, errors.Is(client.StartAndWait(ctx, "waiting", nil, StartOptions{}, nil), context.DeadlineExceeded), true)
+}
+
+func TestStartAndWaitStatesTheAgeOfARepeatThatMayHaveArrived(t *testing.T) {
+	hasAge := make(chan bool, 3)
+	client := mockClient(t, startMock(t, func(s grpc.ServerStream) error {
+		hasAge <- header(s.Context(), "orbit-retry-age-ms") != ""
+		if len(hasAge) == 3 {
+			return refuse(s, codes.NotFound, "NOT_FOUND")
+		}
+		return refuse(s, codes.Unavailable, []string{"NO_LEADER", "OUTCOME_UNKNOWN"}[len(hasAge)-1])
+	}), Credentials{})
+	equal(t, as[*RequestError](t, client.StartAndWait(t.Context(), "nap", nil, StartOptions{}, nil)).Code, "NOT_FOUND")
+	equal(t, [3]bool{<-hasAge, <-hasAge, <-hasAge}, [3]bool{false, false, true})
+}
+
+func TestStartAndWaitErrorsSayWhetherTheExecutionStarted(t *testing.T) {
+	for method, note := range map[string]string{"Start": "; it may have started", "Wait": "; execution e has started"} {
+		client := must(NewClient(startMock(t, func(s grpc.ServerStream) error {
+			if name, _ := grpc.MethodFromServerStream(s); path.Base(name) == method+"Execution" {
+				return refuse(s, codes.Unknown, "OUTCOME_UNKNOWN")
+			}
+			return succeed(s)
+		}), ClientOptions{RetryFor: -1}))
+		defer client.Close()
+		err := client.StartAndWait(t.Context(), "nap", nil, StartOptions{ID: "e"}, nil)
+		equal(t, as[*RequestError](t, err).Code, "OUTCOME_UNKNOWN")
+		equal(t, strings.HasSuffix(err.Error(), note), true)
+	}
 }

@@ -13,10 +13,12 @@ class Script(grpc.GenericRpcHandler):
 
     def __init__(self, *responses):
         self.responses, self.requests = list(responses), []
+        self.metadata = []
 
     def service(self, details):
         async def respond(request, context):
             self.requests.append((details.method, request))
+            self.metadata.append(dict(details.invocation_metadata))
             if isinstance(response := self.responses.pop(0), str):
                 await context.abort(grpc.StatusCode.UNKNOWN, "scripted", (("orbit-error-code", response),))
             return response.SerializeToString()

@@ -56,7 +56,7 @@ async def test_a_caller_who_may_not_read_starts_the_execution():
 
     script = Script("FORBIDDEN", started(), "FORBIDDEN")
     async with script.client(interceptors=[Rename()]) as client:
-        with pytest.raises(OrbitError, match="FORBIDDEN"):
+        with pytest.raises(OrbitError, match="FORBIDDEN: scripted; execution e! has started"):
             await client.start_and_wait("nap", id="e")
     assert methods(script) == ["Start", "Start", "Wait"]
     assert [(start.execution_id, start.HasField("wait_ms")) for start in starts(script)] == [
@@ -75,3 +75,30 @@ def test_the_timeout_covers_the_start_and_a_misspelt_option_is_refused():
             client.start_and_wait("nap", timeout=0.05)
         with pytest.raises(TypeError, match="execution_id"):
             client.start_and_wait("nap", execution_id="e")
+
+
+async def test_only_the_repeat_of_a_wait_that_may_have_arrived_states_its_age():
+    script = Script("NO_LEADER", "OUTCOME_UNKNOWN", "NOT_FOUND", "OUTCOME_UNKNOWN", started())
+    async with script.client() as client:
+        with pytest.raises(OrbitError, match=r"NOT_FOUND: scripted$"):
+            await client.start_and_wait("nap")
+        await client.start("nap")
+    assert ["orbit-retry-age-ms" in metadata for metadata in script.metadata] == [False, False, True, False, False]
+    assert int(script.metadata[2]["orbit-retry-age-ms"]) > 0
+
+
+async def test_an_unknown_outcome_names_the_generated_id():
+    script = Script("OUTCOME_UNKNOWN")
+    async with script.client(retry_for=0) as client:
+        with pytest.raises(OrbitError, match="OUTCOME_UNKNOWN") as raised:
+            await client.start_and_wait("nap")
+    assert raised.value.message == f"scripted; execution {starts(script)[0].execution_id} may have started"
+
+
+async def test_the_warning_is_logged_for_a_chosen_id(caplog):
+    response = pb.StartExecutionResponse(state=DONE, warning="restored")
+    async with Script(response, response, response).client() as client:
+        await client.start("nap")
+        await client.start("nap", id="a")
+        await client.start_and_wait("nap", id="b")
+    assert caplog.messages == ["restored"] * 2

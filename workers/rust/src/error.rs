@@ -68,6 +68,15 @@ impl Error {
         }
     }
 
+    /// Appends a note to the message of a failed request.
+    pub(crate) fn with_note(self, note: &str) -> Self {
+        match self {
+            Self::Transport(text) => Self::Transport(format!("{text}; {note}")),
+            Self::Request { code, message } => Self::Request { code, message: format!("{message}; {note}") },
+            other => other,
+        }
+    }
+
     pub(crate) fn from_status(status: &Status) -> Self {
         let mut message = status.message().to_owned();
         if orbit_code(status) == Some("METHOD_NOT_ALLOWED") {

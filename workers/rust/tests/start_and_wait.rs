@@ -1,10 +1,12 @@
 //! A start that waits for the result.
 
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use orbit_sdk::interceptor::{BoxFuture, Call, Interceptor, NextCall, Reply};
-use orbit_sdk::{Error, api};
+use orbit_sdk::{Client, Error, api};
 use serde_json::json;
+use tokio::net::TcpListener;
 
 use crate::support::{connect, dev_node};
 
@@ -39,4 +41,26 @@ async fn only_an_absent_or_unfinished_state_needs_a_wait() {
         let failure = tokio::spawn(client.start("nap", json!({"n": 0})).result::<u8>()).await.unwrap();
         assert_eq!(failure.unwrap_err().code(), Some("EXPRESSION_ERROR"));
     }
+}
+
+#[tokio::test]
+async fn repeat_after_a_lost_response_does_not_create_a_short_lived_execution() {
+    let node = dev_node().await;
+    let source = format!("{}retention: 1s\n", include_str!("../../testdata/start-and-wait.yaml"));
+    connect(node.address()).await.deploy(&source).await.unwrap();
+    // This server accepts connections and never answers, until it closes them.
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let broken = listener.local_addr().unwrap().to_string();
+    tokio::spawn(async move {
+        while let Ok((_connection, _)) = listener.accept().await {
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
+    });
+    let client = Client::new(format!("{broken},{}", node.address()).as_str()).unwrap();
+    let error = client.start("nap", json!({"n": 5})).id("e1").result::<u8>().await.unwrap_err();
+    assert_eq!(error.code(), Some("NOT_FOUND"), "{error}");
+
+    let client = Client::new(broken.as_str()).unwrap().retry_for(Duration::ZERO);
+    let error = client.start("nap", json!({"n": 5})).id("e2").result::<u8>().await.unwrap_err();
+    assert!(matches!(&error, Error::Transport(text) if text.ends_with("execution e2 may have started")), "{error}");
 }

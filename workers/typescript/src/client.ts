@@ -2,9 +2,10 @@ import { randomUUID } from "node:crypto";
 import { type Blobs, type Payloads, payloadsOf } from "./blobs/transfer.js";
 import { changePage, changesRequest, FOLLOW_WAIT_MS } from "./changes.js";
 import type { ChangeFilter, ChangeOptions, ChangePage } from "./changes.js";
+import { TransportError } from "./channel.js";
 import { type Failure, OrbitError } from "./errors.js";
 import { Execution } from "./execution.js";
-import { Failover } from "./failover.js";
+import { Failover, TRANSIENT } from "./failover.js";
 import type { FunctionDefinition } from "./functions/definition.js";
 import { DOCUMENT_SEPARATOR, sourceOf } from "./functions/document.js";
 import { inspection } from "./functions/inspection.js";
@@ -139,7 +140,8 @@ export class Client {
   /** Starts an execution. Repeating the call with the same id and input returns the same execution. */
   async start(workflow: string, input: unknown = {}, options: StartOptions = {}): Promise<Execution> {
     const request = await this.#startRequest(workflow, input, options);
-    const { created } = await this.#nodes.call(api.startExecution, request, options);
+    const { created, warning } = await this.#nodes.call(api.startExecution, request, options);
+    warnOfStart(warning, options);
     return new Execution(request.executionId, this.#nodes, this.#payloads, created || options.id === undefined);
   }
 
@@ -153,14 +155,24 @@ export class Client {
     options: StartOptions & { schema?: Schema<T> } = {},
   ): Promise<T> {
     const request = await this.#startRequest(workflow, input, options);
-    const { executionId, state } = await this.#nodes
-      .call(api.startExecution, { ...request, waitMs: BigInt(FIRST_WAIT_MS) }, options, { waitMs: FIRST_WAIT_MS })
+    const policy = { waitMs: FIRST_WAIT_MS, withAge: true };
+    const { executionId, state, warning } = await this.#nodes
+      .call(api.startExecution, { ...request, waitMs: BigInt(FIRST_WAIT_MS) }, options, policy)
       .catch((error: unknown) => {
         // A node refuses the whole request if the caller may not read.
         if (!(error instanceof OrbitError && error.code === "FORBIDDEN")) throw error;
         return this.#nodes.call(api.startExecution, request, options);
+      })
+      .catch((error: unknown) => {
+        const isUncertain =
+          error instanceof TransportError || (error instanceof OrbitError && TRANSIENT.has(error.code));
+        throw isUncertain ? withNote(error, `execution ${request.executionId} may have started`) : error;
       });
-    return this.execution(executionId || request.executionId).resultFrom(state?.state, options.schema, options);
+    warnOfStart(warning, options);
+    const execution = this.execution(executionId || request.executionId);
+    return execution.resultFrom(state?.state, options.schema, options).catch((error: unknown) => {
+      throw error instanceof OrbitError ? withNote(error, `execution ${execution.id} has started`) : error;
+    });
   }
 
   async #startRequest(workflow: string, input: unknown, options: StartOptions): Promise<StartRequest> {
@@ -331,4 +343,17 @@ function isConflict(error: unknown): boolean {
 
 function warnAboutFilter(warnings: string[]): void {
   for (const warning of warnings) process.emitWarning(`filter: ${warning}`, "OrbitWarning");
+}
+
+/** A generated id cannot have run before a restore, so the node's warning does not apply to it. */
+function warnOfStart(warning: string | undefined, { id }: StartOptions): void {
+  if (warning && id !== undefined) process.emitWarning(warning, "OrbitWarning");
+}
+
+/** Appends to the message of an error. Node.js prints the copy of the message that is in the stack. */
+function withNote(error: OrbitError, note: string): OrbitError {
+  const message = `${error.message}; ${note}`;
+  error.stack = error.stack?.replace(error.message, () => message);
+  error.message = message;
+  return error;
 }

@@ -32,6 +32,8 @@ interface RequestPolicy {
   waitMs?: number;
   /** Defaults to true. Other requests are retried only if they had no effect. */
   idempotent?: boolean;
+  /** A repeat states its age, so that the node does not start an expired execution again. */
+  withAge?: boolean;
 }
 
 /** Sends a client's requests through its interceptors, and retries transient errors on the next node. */
@@ -80,15 +82,20 @@ export class Failover {
     method: Method<DescMessage, DescMessage>,
     { request, metadata }: Call,
     callerSignal: AbortSignal | undefined,
-    { waitMs = 0, idempotent = true, send = (channel, ...rest) => channel.unary(method, ...rest) }: RequestPolicy,
+    policy: RequestPolicy,
   ): Promise<Message> {
+    const { waitMs = 0, idempotent = true, send = (channel, ...rest) => channel.unary(method, ...rest) } = policy;
     if (this.#closed) throw new Error("the client is closed");
     const controller = new AbortController();
     const signal = callerSignal ? AbortSignal.any([callerSignal, controller.signal]) : controller.signal;
-    const unary = { signal, metadata, timeoutMs: REQUEST_TIMEOUT_MS + waitMs };
+    const attempt = (channel: Channel, token?: string, ageMs?: number): Promise<Message> => {
+      const age = policy.withAge && ageMs !== undefined && { "orbit-retry-age-ms": String(Math.round(ageMs)) };
+      const timeoutMs = REQUEST_TIMEOUT_MS + waitMs;
+      return send(channel, request, { signal, metadata: { ...metadata, ...age }, timeoutMs, token });
+    };
     this.#calls.add(controller);
     try {
-      return await this.#retry((channel, token) => send(channel, request, { ...unary, token }), signal, idempotent);
+      return await this.#retry(attempt, signal, idempotent);
     } catch (error) {
       throw signal.aborted ? signal.reason : error;
     } finally {
@@ -97,17 +104,20 @@ export class Failover {
   }
 
   async #retry<T>(
-    send: (channel: Channel, token?: string) => Promise<T>,
+    send: (channel: Channel, token?: string, ageMs?: number) => Promise<T>,
     signal: AbortSignal,
     idempotent: boolean,
   ): Promise<T> {
     let giveUpAt: number | undefined;
+    // The first attempt that may have reached a node.
+    let firstSentAt: number | undefined;
     let tokenRetried = false;
     let token = await this.#readToken(signal);
     for (let retries = 0; ; retries++) {
       const index = this.#preferred;
+      const sentAt = performance.now();
       try {
-        return await send(this.#channels[index]!, token);
+        return await send(this.#channels[index]!, token, firstSentAt === undefined ? undefined : sentAt - firstSentAt);
       } catch (error) {
         if (signal.aborted || !(error instanceof OrbitError)) throw error;
         const fromNode = !(error instanceof TransportError);
@@ -119,7 +129,9 @@ export class Failover {
         }
         if (fromNode && !TRANSIENT.has(error.code)) throw error;
         this.#preferred = (index + 1) % this.#channels.length;
-        if (!idempotent && !(error instanceof TransportError ? error.notSent : REFUSED.has(error.code))) throw error;
+        const hadNoEffect = error instanceof TransportError ? error.notSent : REFUSED.has(error.code);
+        if (!idempotent && !hadNoEffect) throw error;
+        if (!hadNoEffect) firstSentAt ??= sentAt;
         giveUpAt ??= performance.now() + this.retryForMs;
         if (performance.now() >= giveUpAt) throw error;
         const pauseMs = backoffMs(retries) + (error.code === "OVERLOADED" ? OVERLOADED_PAUSE_MS : 0);

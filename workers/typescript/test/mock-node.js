@@ -17,7 +17,7 @@ export function nodeError(code) {
 }
 
 /**
- * A scripted node. `check(token, method)` can return an error code for a request or stream.
+ * A scripted node. `check(token, method, metadata)` can return an error code for a request or stream.
  * `requests` holds `[method, token, request]`, and `next(kind)` awaits a `hello`, `slots`, `result` or `stream`.
  */
 export async function mockNode(t, check = () => {}, welcome = {}) {
@@ -28,7 +28,7 @@ export async function mockNode(t, check = () => {}, welcome = {}) {
   const serve = (method) => (call, respond) => {
     const token = call.metadata.get("authorization")[0]?.replace("Bearer ", "");
     node.requests.push([method.name, token, call.request]);
-    const code = check(token, method.name);
+    const code = check(token, method.name, call.metadata);
     if (respond) return respond(code && nodeError(code), {});
     if (code) return call.emit("error", nodeError(code));
     if (method.methodKind === "server_streaming") return events.emit("stream", call);

@@ -59,3 +59,32 @@ test("a retry on another node repeats the id", async (t) => {
   assert.ok(nodes[0].requests[0][2].executionId);
   assert.deepEqual(nodes[0].requests, nodes[1].requests);
 });
+
+test("only the repeat of a wait that may have arrived states its age", async (t) => {
+  const codes = ["NO_LEADER", "OUTCOME_UNKNOWN", "NOT_FOUND", "OUTCOME_UNKNOWN"];
+  const ages = [];
+  const mock = await mockNode(t, (_token, _method, metadata) => {
+    ages.push(/^\d+$/.test(metadata.get("orbit-retry-age-ms")[0]));
+    return codes.shift();
+  });
+  const client = new Client(mock.address);
+  t.after(() => client.close());
+  await assert.rejects(client.startAndWait("nap"), { code: "NOT_FOUND", message: /mock$/ });
+  await client.start("nap");
+  assert.deepEqual(ages, [false, false, true, false, false]);
+});
+
+for (const [failing, code, note] of [
+  ["StartExecution", "OUTCOME_UNKNOWN", "may have started"],
+  ["WaitExecution", "FORBIDDEN", "has started"],
+]) {
+  test(`an error says that the execution ${note}`, async (t) => {
+    const mock = await mockNode(t, (_, method) => (method === failing ? code : undefined));
+    const client = new Client(mock.address, { retryForMs: 0 });
+    t.after(() => client.close());
+    const error = await client.startAndWait("nap").catch((error) => error);
+    const message = `${code}: mock; execution ${mock.requests[0][2].executionId} ${note}`;
+    assert.deepEqual([error.name, error.code, error.message], ["OrbitError", code, message]);
+    assert.ok(error.stack.includes(message));
+  });
+}

@@ -11,7 +11,7 @@ from . import _changes, _deploy, _execution, _json, _listing, _start, _times
 from ._blobs.transfer import Blobs, Payloads
 from ._callbacks import DeferredResult, KeyedSignal
 from ._changes import ChangeOptions, ChangePage
-from ._errors import Failure
+from ._errors import Failure, OrbitError
 from ._execution import Execution
 from ._functions.definition import Function
 from ._gen import orbit_pb2 as pb
@@ -89,11 +89,12 @@ class Client:
             version=version,
             priority=priority,
             fairness_key=fairness_key,
+            traceparent=traceparent,
             start_at=start_at,
             start_after=start_after,
         )
         request = _start.start_request(workflow, await self._payloads.encode(input), options)
-        response = await _start.send(self._rpc, request, traceparent)
+        response = await _start.send(self._rpc, request, options)
         return Execution(self, response.execution_id or request.execution_id, response.created or id is None)
 
     @overload
@@ -126,9 +127,13 @@ class Client:
         decode = _json.decoder(type)
         async with asyncio.timeout(None if timeout is None else _times.to_seconds("timeout", timeout)):
             request = _start.start_request(workflow, await self._payloads.encode(input), options)
-            response = await _start.send_with_wait(self._rpc, request, options.get("traceparent"))
+            response = await _start.send_with_wait(self._rpc, request, options)
             execution = Execution(self, response.execution_id or request.execution_id)
-            return decode(await execution._output(response.state), "output")
+            try:
+                return decode(await execution._output(response.state), "output")
+            except OrbitError as error:
+                _start.append_note(error, f"execution {execution.id} has started")
+                raise
 
     async def signal_with_start(
         self,

@@ -134,20 +134,29 @@ class Rpc:
         timeout: float | None = ATTEMPT_SECONDS,
         metadata: dict[str, str] | None = None,
         idempotent: bool = True,
+        with_age: bool = False,
         send: Send = Channel.send,
     ) -> M:
-        """`timeout` limits each attempt. A request that is not idempotent is retried only if it had no effect."""
-        proceed: Callable[[Call], Awaitable[M]] = partial(self._retry, send, response, timeout, idempotent)
+        """`timeout` limits each attempt. A request that is not idempotent is retried only if it had no effect.
+
+        `with_age` makes a repeat state its age, so that the node does not start an expired execution again.
+        """
+        proceed: Callable[[Call], Awaitable[M]] = partial(self._retry, send, response, timeout, idempotent, with_age)
         for interceptor in reversed(self._interceptors):
             proceed = partial(_intercept, interceptor, proceed)
         return await proceed(Call(f"{self._package}.{method}", request, metadata or {}))
 
-    async def _retry(self, send: Send, response: type[M], timeout: float | None, idempotent: bool, call: Call) -> M:
+    async def _retry(
+        self, send: Send, response: type[M], timeout: float | None, idempotent: bool, with_age: bool, call: Call
+    ) -> M:
         backoff, deadline, token_retried = Backoff(), math.inf, False
+        first_sent: float | None = None  # The first attempt that may have reached a node.
         while True:
+            sent = time.monotonic()
+            age = () if first_sent is None else (("orbit-retry-age-ms", str(round((sent - first_sent) * 1000))),)
             token, channel = self._transport.metadata(), self._acquire()
             try:
-                result: M = await send(channel, call, response, timeout, (*token, *call.metadata.items()))
+                result: M = await send(channel, call, response, timeout, (*token, *age, *call.metadata.items()))
                 return result
             except grpc.RpcError as cause:
                 error, code = orbit_error(cause, channel.address), node_code(cause)
@@ -159,6 +168,8 @@ class Rpc:
                     raise error from None
                 if channel is self._current and code != "OVERLOADED":
                     self._current = None
+                if with_age and first_sent is None and not _had_no_effect(error, code):
+                    first_sent = sent
                 if not idempotent and not _had_no_effect(error, code):
                     raise error from None
             finally:

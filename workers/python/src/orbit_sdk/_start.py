@@ -1,5 +1,6 @@
 """Starts an execution."""
 
+import logging
 import uuid
 from datetime import datetime, timedelta
 from typing import TypedDict
@@ -7,10 +8,14 @@ from typing import TypedDict
 from . import _times
 from ._errors import OrbitError
 from ._gen import orbit_pb2 as pb
-from ._rpc import Rpc
+from ._rpc import RETRIED_CODES, Rpc
+
+log = logging.getLogger("orbit_sdk")
 
 # The start is unconfirmed while it waits, so a longer wait is a request of its own.
 FIRST_WAIT_MS = 2_000
+# Codes after which one of the attempts may have started the execution. gRPC gives the last two to a proxy's failure.
+UNCERTAIN_CODES = RETRIED_CODES | {"UNKNOWN", "UNIMPLEMENTED"}
 
 
 class StartOptions(TypedDict, total=False):
@@ -39,20 +44,36 @@ def start_request(workflow: str, input: bytes | None, options: StartOptions) -> 
     )
 
 
-async def send(rpc: Rpc, request: pb.StartExecutionRequest, traceparent: str | None) -> pb.StartExecutionResponse:
+async def send(rpc: Rpc, request: pb.StartExecutionRequest, options: StartOptions) -> pb.StartExecutionResponse:
+    traceparent = options.get("traceparent")
     metadata = {"traceparent": traceparent} if traceparent else {}
-    return await rpc.call("OrbitService/StartExecution", request, pb.StartExecutionResponse, metadata=metadata)
+    method, waits = "OrbitService/StartExecution", request.HasField("wait_ms")
+    response = await rpc.call(method, request, pb.StartExecutionResponse, metadata=metadata, with_age=waits)
+    # A generated id cannot have run before a restore.
+    if response.warning and options.get("id") is not None:
+        log.warning("%s", response.warning)
+    return response
 
 
 async def send_with_wait(
-    rpc: Rpc, request: pb.StartExecutionRequest, traceparent: str | None
+    rpc: Rpc, request: pb.StartExecutionRequest, options: StartOptions
 ) -> pb.StartExecutionResponse:
     """A node refuses the whole request if the caller may not read. The start is then sent without the wait."""
     waiting = pb.StartExecutionRequest(wait_ms=FIRST_WAIT_MS)
     waiting.MergeFrom(request)  # A copy, because an interceptor may change it.
     try:
-        return await send(rpc, waiting, traceparent)
+        try:
+            return await send(rpc, waiting, options)
+        except OrbitError as error:
+            if error.code != "FORBIDDEN":
+                raise
+        return await send(rpc, request, options)
     except OrbitError as error:
-        if error.code != "FORBIDDEN":
-            raise
-    return await send(rpc, request, traceparent)
+        if error.code in UNCERTAIN_CODES:
+            append_note(error, f"execution {request.execution_id} may have started")
+        raise
+
+
+def append_note(error: OrbitError, note: str) -> None:
+    error.message = f"{error.message}; {note}"
+    error.args = (error.code, error.message)

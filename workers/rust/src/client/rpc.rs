@@ -23,6 +23,8 @@ const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(20);
 pub(super) enum Retry {
     /// After any transient error.
     Idempotent,
+    /// Like `Idempotent`. A repeat states its age, so that the node does not start an expired execution again.
+    WithAge,
     /// Only if it certainly had no effect.
     IfUnapplied,
 }
@@ -30,10 +32,10 @@ pub(super) enum Retry {
 impl Retry {
     pub(super) fn allows(self, status: &Status) -> bool {
         match (self, orbit_code(status)) {
-            (Self::Idempotent, Some(_)) => is_transient(status),
+            (Self::Idempotent | Self::WithAge, Some(_)) => is_transient(status),
             // An error without an Orbit code comes from the network or a proxy. Retry it, unless it is `OutOfRange`,
             // which reports gRPC's own limit on the message size.
-            (Self::Idempotent, None) => status.code() != Code::OutOfRange,
+            (Self::Idempotent | Self::WithAge, None) => status.code() != Code::OutOfRange,
             (Self::IfUnapplied, Some(code)) => matches!(code, "NO_LEADER" | "OVERLOADED"),
             (Self::IfUnapplied, None) => causes(status).any(|cause| cause.is::<tonic::ConnectError>()),
         }
@@ -78,7 +80,7 @@ impl Client {
     async fn retrying<Q: Clone, R, F>(
         &self,
         retry: Retry,
-        metadata: MetadataMap,
+        mut metadata: MetadataMap,
         message: Q,
         send: impl Fn(Channel, Request<Q>) -> F,
     ) -> Result<R, Error>
@@ -86,7 +88,14 @@ impl Client {
         F: Future<Output = Result<Response<R>, Status>>,
     {
         let (mut backoff, mut first_failure, mut rotated) = (Backoff::default(), None, false);
+        // The first attempt that may have reached a node.
+        let mut first_sent: Option<Instant> = None;
         loop {
+            let sent = Instant::now();
+            if let Some(first) = first_sent {
+                let age_ms = u64::try_from(first.elapsed().as_millis()).unwrap_or(u64::MAX);
+                metadata.insert("orbit-retry-age-ms", age_ms.into());
+            }
             let index = self.current.load(Ordering::Relaxed);
             let (node, channel) = &self.nodes[index];
             let (status, may_retry) = match node.bearer.read() {
@@ -102,6 +111,9 @@ impl Client {
                     if !rotated && node.bearer.was_rotated(&status, &token) {
                         rotated = true;
                         continue;
+                    }
+                    if matches!(retry, Retry::WithAge) && !Retry::IfUnapplied.allows(&status) {
+                        first_sent = first_sent.or(Some(sent));
                     }
                     let may_retry = retry.allows(&status);
                     (status, may_retry)

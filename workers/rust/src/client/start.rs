@@ -24,17 +24,21 @@ pub struct Start {
     request: StartExecutionRequest,
     input: serde_json::Result<Vec<u8>>,
     metadata: MetadataMap,
+    /// A generated id cannot have run before a restore, so the node's warning does not apply to it.
+    has_chosen_id: bool,
 }
 
 impl Start {
     pub(super) fn new(client: Client, workflow: &str, input: serde_json::Result<Vec<u8>>) -> Self {
-        let request = StartExecutionRequest { workflow: workflow.into(), ..Default::default() };
-        Self { client, request, input, metadata: MetadataMap::new() }.id(Uuid::now_v7())
+        let execution_id = Some(Uuid::now_v7().to_string());
+        let request = StartExecutionRequest { workflow: workflow.into(), execution_id, ..Default::default() };
+        Self { client, request, input, metadata: MetadataMap::new(), has_chosen_id: false }
     }
 
     /// Sets the execution id; the default is a UUID. Repeating a start with the same id and input has no effect.
     pub fn id(mut self, id: impl Into<String>) -> Self {
         self.request.execution_id = Some(id.into());
+        self.has_chosen_id = true;
         self
     }
 
@@ -80,19 +84,20 @@ impl Start {
     /// Dropping the future does not cancel the execution, so set an [`id`](Self::id) to find it again.
     pub async fn result<T: DeserializeOwned>(self) -> Result<T, Error> {
         let message = StartExecutionRequest { input: self.input?.into(), ..self.request };
+        let id = message.execution_id.clone().unwrap_or_default();
         let waiting = StartExecutionRequest { wait_ms: Some(FIRST_WAIT_MS), ..message.clone() };
-        let reply = match send(&self.client, self.metadata.clone(), waiting).await {
+        let waiting = Request::from_parts(self.metadata.clone(), Extensions::new(), waiting);
+        let reply = match rpc!(self.client, start_execution, waiting, WithAge) {
             // A node refuses the whole request if the caller may not read.
-            Err(error) if error.code() == Some("FORBIDDEN") => send(&self.client, self.metadata, message).await?,
-            reply => reply?,
+            Err(error) if error.code() == Some("FORBIDDEN") => send(&self.client, self.metadata, message).await,
+            reply => reply,
         };
-        let execution = self.client.execution(reply.execution_id);
-        if let Some(state) = reply.state
-            && let Some(output) = execution.result_in(&state.state).await?
-        {
-            return Ok(output);
+        let reply = reply.map_err(|error| explain(error, &id))?;
+        if self.has_chosen_id {
+            log_warning(&reply);
         }
-        execution.result().await
+        let result = result_of(&self.client, reply).await;
+        result.map_err(|error| error.with_note(&format!("execution {id} has started")))
     }
 
     /// Sends a signal, and atomically starts the execution first if its [`id`](Self::id) does not exist.
@@ -139,6 +144,32 @@ async fn send(
     rpc!(client, start_execution, Request::from_parts(metadata, Extensions::new(), message))
 }
 
+async fn result_of<T: DeserializeOwned>(client: &Client, reply: StartExecutionResponse) -> Result<T, Error> {
+    let execution = client.execution(reply.execution_id);
+    if let Some(state) = reply.state
+        && let Some(output) = execution.result_in(&state.state).await?
+    {
+        return Ok(output);
+    }
+    execution.result().await
+}
+
+/// Names the execution in an error after which one of the attempts may have started it.
+fn explain(error: Error, id: &str) -> Error {
+    match error.code() {
+        None | Some("OUTCOME_UNKNOWN" | "NO_LEADER" | "OVERLOADED" | "INTERNAL" | "STORAGE_ERROR") => {
+            error.with_note(&format!("execution {id} may have started"))
+        }
+        Some(_) => error,
+    }
+}
+
+fn log_warning(reply: &StartExecutionResponse) {
+    if let Some(warning) = &reply.warning {
+        tracing::warn!("{warning}");
+    }
+}
+
 impl IntoFuture for Start {
     type Output = Result<Execution, Error>;
     type IntoFuture = BoxFuture<'static, Self::Output>;
@@ -147,6 +178,9 @@ impl IntoFuture for Start {
         Box::pin(async move {
             let message = StartExecutionRequest { input: self.input?.into(), ..self.request };
             let reply = send(&self.client, self.metadata, message).await?;
+            if self.has_chosen_id {
+                log_warning(&reply);
+            }
             Ok(Execution { created: reply.created, id: reply.execution_id, client: self.client })
         })
     }

@@ -95,8 +95,16 @@ public final class Client implements AutoCloseable {
     public Execution start(String workflow, Object input, StartOptions options) throws InterruptedException {
         var request = options.newRequest().setWorkflow(workflow).setInput(Payloads.encode(codec, input));
         var response = call(OrbitServiceGrpc.getStartExecutionMethod(), request.build(), 0);
+        logWarning(response, options);
         // With a random id, only an earlier attempt of this request can have created the execution.
         return new Execution(this, response.getExecutionId(), response.getCreated() || !options.hasId());
+    }
+
+    /** A generated id cannot have run before a restore, so the node's warning does not apply to it. */
+    private static void logWarning(Orbit.StartExecutionResponse response, StartOptions options) {
+        if (response.hasWarning() && options.hasId()) {
+            Log.warn(response.getWarning());
+        }
     }
 
     /** Starts an execution with a random id, and waits for its output. */
@@ -111,11 +119,23 @@ public final class Client implements AutoCloseable {
     public <T> T startAndWait(String workflow, Object input, Class<T> type, StartOptions options)
             throws InterruptedException {
         var request = options.newRequest().setWorkflow(workflow).setInput(Payloads.encode(codec, input));
-        var response = startWithWait(request);
+        Orbit.StartExecutionResponse response;
+        try {
+            response = startWithWait(request);
+        } catch (OrbitException e) {
+            throw Failover.isPermanent(e)
+                    ? e
+                    : e.withNote("execution " + request.getExecutionId() + " may have started");
+        }
+        logWarning(response, options);
         Execution execution = execution(response.getExecutionId());
-        return response.hasState() && Execution.isFinished(response.getState())
-                ? execution.output(response.getState(), type)
-                : execution.result(type);
+        try {
+            return response.hasState() && Execution.isFinished(response.getState())
+                    ? execution.output(response.getState(), type)
+                    : execution.result(type);
+        } catch (OrbitException e) {
+            throw e.withNote("execution " + response.getExecutionId() + " has started");
+        }
     }
 
     /** A node refuses the whole request if the caller may not read. The start is then sent without the wait. */

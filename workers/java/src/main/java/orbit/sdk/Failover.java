@@ -14,10 +14,12 @@ import java.util.List;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
+import orbit.api.v1.Orbit;
 
 /** Sends requests, and retries transient errors on the next node. */
 final class Failover {
     private static final long OVERLOADED_PAUSE_MS = 1_000;
+    private static final Metadata.Key<String> RETRY_AGE = Endpoint.header("orbit-retry-age-ms");
     /** Codes with which a node refuses a request before it has any effect. */
     private static final Set<String> REFUSED = Set.of("NO_LEADER", "OVERLOADED");
 
@@ -60,6 +62,8 @@ final class Failover {
             throws InterruptedException {
         var backoff = new Backoff();
         Deadline giveUp = null;
+        // The first attempt that may have reached a node.
+        Long firstSentNanos = null;
         boolean tokenRetried = false;
         while (true) {
             int index = preferred;
@@ -67,6 +71,10 @@ final class Failover {
             String token = endpoint.readToken();
             Metadata headers = Endpoint.headers(token);
             headers.merge(metadata);
+            long sentNanos = System.nanoTime();
+            if (firstSentNanos != null) {
+                headers.put(RETRY_AGE, Long.toString(TimeUnit.NANOSECONDS.toMillis(sentNanos - firstSentNanos)));
+            }
             var detector = new SendDetector();
             OrbitException error;
             try {
@@ -95,12 +103,20 @@ final class Failover {
             giveUp = giveUp == null ? Deadline.after(retryFor.toMillis(), TimeUnit.MILLISECONDS) : giveUp;
             boolean noEffect = REFUSED.contains(error.code())
                     || !detector.sent && error.code().equals("UNAVAILABLE");
+            if (firstSentNanos == null && !noEffect && statesAge(request)) {
+                firstSentNanos = sentNanos;
+            }
             Deadline next = policy.options().get().getDeadline();
             if (giveUp.isExpired() || next != null && next.isExpired() || !policy.idempotent() && !noEffect) {
                 throw error;
             }
             Thread.sleep(backoff.nextMs() + (error.code().equals("OVERLOADED") ? OVERLOADED_PAUSE_MS : 0));
         }
+    }
+
+    /** The repeat of a waiting start states its age, so that the node does not start an expired execution again. */
+    private static boolean statesAge(Object request) {
+        return request instanceof Orbit.StartExecutionRequest start && start.hasWaitMs();
     }
 
     static boolean isPermanent(OrbitException error) {

@@ -27,6 +27,8 @@ import orbit.worker.v1.WorkerServiceGrpc;
 final class FakeNode implements ServerInterceptor, AutoCloseable {
     /** The authorization header of each call. */
     final List<String> calls = new CopyOnWriteArrayList<>();
+    /** The retry age of each call, or null. */
+    final List<String> ages = new CopyOnWriteArrayList<>();
     /** An Orbit error code for each of the next calls, or a gRPC status as a proxy would send it. */
     final BlockingQueue<Object> refusals = new LinkedBlockingQueue<>();
 
@@ -56,6 +58,7 @@ final class FakeNode implements ServerInterceptor, AutoCloseable {
     public <Q, R> ServerCall.Listener<Q> interceptCall(
             ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
         calls.add(headers.get(Endpoint.header("authorization")));
+        ages.add(headers.get(Endpoint.header("orbit-retry-age-ms")));
         Object refusal = refusals.poll();
         if (refusal == null) {
             return next.startCall(call, headers);

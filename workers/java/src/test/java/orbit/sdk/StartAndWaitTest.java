@@ -7,9 +7,11 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import com.google.protobuf.Message;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.function.UnaryOperator;
 import orbit.api.v1.Orbit;
 import org.junit.jupiter.api.AfterAll;
@@ -69,6 +71,30 @@ class StartAndWaitTest {
         assertEquals("Start Start Wait", requests(start -> {
             throw new OrbitException("FORBIDDEN", "the caller may not read", null);
         }));
+    }
+
+    @Test
+    void onlyARepeatThatMayHaveArrivedStatesItsAge() throws Exception {
+        try (var fake = new FakeNode();
+                var client = Client.at(fake.address())) {
+            fake.refusals.addAll(List.of("NO_LEADER", "OUTCOME_UNKNOWN", "NOT_FOUND"));
+            var error = assertThrows(OrbitException.class, () -> client.startAndWait("nap", Map.of(), int.class));
+            assertEquals("NOT_FOUND", error.code());
+            assertEquals(
+                    List.of(false, false, true),
+                    fake.ages.stream().map(Objects::nonNull).toList());
+        }
+    }
+
+    @Test
+    void anUnknownOutcomeNamesTheGeneratedId() throws Exception {
+        try (var fake = new FakeNode();
+                var client = Client.at(fake.address()).retryFor(Duration.ZERO)) {
+            fake.refusals.add("OUTCOME_UNKNOWN");
+            var error = assertThrows(OrbitException.class, () -> client.startAndWait("nap", Map.of(), int.class));
+            assertEquals("OUTCOME_UNKNOWN", error.code());
+            assertTrue(error.getMessage().matches(".*; execution [-0-9a-f]{36} may have started"));
+        }
     }
 
     @Test
