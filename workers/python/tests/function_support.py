@@ -101,3 +101,9 @@ async def result(execution):
     async for update in execution.stream():
         assert (update.event or {}).get("type") != "StepSuspended", update.event
     return await execution.result()
+
+
+async def unhandled(execution):
+    """The payloads of the signals that the SDK has reported as unhandled in the first run."""
+    outputs = {it["step"]: it.get("output") async for it in execution.history(run=1) if it["type"] == "StepSucceeded"}
+    return sorted(outputs[wait] for step, wait in outputs.items() if ".unhandled_signal@" in step)

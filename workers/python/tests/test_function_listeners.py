@@ -4,7 +4,7 @@ import asyncio
 from contextlib import suppress
 
 import pytest
-from function_support import event
+from function_support import event, unhandled
 from orbit_sdk import Signal, StepFailed, api
 from test_function_signals import A, B, next_signal, park, send
 
@@ -66,7 +66,7 @@ async def test_end_waits_for_a_busy_listener(app, either, listen, end):
     await park(app, code)
     await send(app, b=5, a=0)
     await app.resume(code, A, B, worker=either)
-    assert app.bank.calls == [5, -5]
+    assert (app.bank.calls, await unhandled(app.execution)) == ([5, -5], [])
 
 
 async def test_end_waits_for_a_handler_that_is_woken_between_its_steps(app):
@@ -85,7 +85,7 @@ async def test_end_waits_for_a_handler_that_is_woken_between_its_steps(app):
         stopped.set()
 
     await resume_after(app, code, [("b", 5), ("a", 0), ("close", 0)], "main.stop@1")
-    assert app.bank.calls == [5, -5]
+    assert (app.bank.calls, await unhandled(app.execution)) == ([5, -5], [])
 
 
 async def test_end_waits_for_the_listener_that_has_caused_it(app):
@@ -142,10 +142,11 @@ async def test_endless_poll_does_not_hold_the_end(app, starter):
     await park(app, code)
     await send(app, b=0, a=1)
     assert await app.resume(code, A, B) == 1
+    assert await unhandled(app.execution) == ([0] if starter == "listener" else [])
 
 
 @pytest.mark.parametrize("carries", [False, True])
-async def test_signal_that_only_sets_a_variable_reaches_the_next_run_once(app, either, carries):
+async def test_signal_that_only_sets_a_variable_is_in_the_input_or_listed(app, either, carries):
     async def code(earlier, ctx):
         async def listen():
             while True:
@@ -164,7 +165,8 @@ async def test_signal_that_only_sets_a_variable_reaches_the_next_run_once(app, e
     await app.run_until("main.stop@1", code, A, B)
     await send(app, b=1, a=0)
     await send(app, b=2)
-    assert await app.resume(code, A, B, worker=either) == ([1, 2] if carries else [1])
+    assert await app.resume(code, A, B, worker=either) == ([1, 2] if carries else [2])
+    assert await unhandled(app.execution) == ([] if carries else [1])
 
 
 def on(ctx, signal, handle):
@@ -187,9 +189,9 @@ async def resume_after(app, code, signals, step="main.close@1"):
     return await app.resume(code, A, B, CLOSE)
 
 
-@pytest.mark.parametrize("signals", ["a5 b7", "b5 a7", "a5 b1", "b5 a1", "a1 b7", "a5 a1"])
+@pytest.mark.parametrize("signals", ["a5 b7", "b5 a7", "a5 b1", "b5 a1", "a1 b7", "a5 a1", "a5 a5", "a5 b5"])
 @pytest.mark.parametrize("end", ["timer", "signal"])
-async def test_overwritten_signal_does_not_reach_the_next_run(app, signals, end):
+async def test_overwritten_or_repeated_signal_is_not_listed(app, signals, end):
     async def code(earlier, ctx):
         def change(amount):
             amounts.append(amount)
@@ -214,10 +216,11 @@ async def test_overwritten_signal_does_not_reach_the_next_run(app, signals, end)
 
     sent = [(it[0], int(it[1])) for it in signals.split()]
     assert await resume_after(app, code, [*sent, ("close", 0)]) == [sent[-1][1]]
+    assert await unhandled(app.execution) == []
 
 
 @pytest.mark.parametrize("is_alarming", [lambda beats: not beats, lambda beats: len(beats) > 3])
-async def test_signal_that_the_code_has_counted_does_not_reach_the_next_run(app, is_alarming):
+async def test_signal_that_the_code_has_counted_is_not_listed(app, is_alarming):
     async def code(_, ctx):
         beats = []
         on(ctx, B, beats.append)
@@ -231,9 +234,10 @@ async def test_signal_that_the_code_has_counted_does_not_reach_the_next_run(app,
         ctx.continue_as_new(None)
 
     assert await resume_after(app, code, [("b", 1), ("b", 2), ("b", 3), ("close", 0)]) == []
+    assert await unhandled(app.execution) == []
 
 
-async def test_signal_that_a_closure_has_missed_reaches_the_next_run(app):
+async def test_signal_that_a_closure_has_missed_is_listed(app):
     async def code(_, ctx):
         async def flush():
             await app.execution.signal("b", 1)
@@ -247,10 +251,11 @@ async def test_signal_that_a_closure_has_missed_reaches_the_next_run(app):
         await ctx.step("flush", flush)
         ctx.continue_as_new(None)
 
-    assert await resume_after(app, code, [("close", 0)]) == [1]
+    assert await resume_after(app, code, [("close", 0)]) == []
+    assert await unhandled(app.execution) == [1]
 
 
-async def test_signal_that_waits_for_the_lock_of_a_poll_reaches_the_next_run(app):
+async def test_signal_that_waits_for_the_lock_of_a_poll_is_listed(app):
     async def code(_, ctx):
         async def check(_):
             await asyncio.sleep(60)
@@ -266,7 +271,7 @@ async def test_signal_that_waits_for_the_lock_of_a_poll_reaches_the_next_run(app
                 await transfer(ctx, app.bank, cents)
 
         if ctx.run == 2:
-            return await next_signal(ctx, B)
+            return
         lock = asyncio.Lock()
         asyncio.create_task(poll())
         asyncio.create_task(listen())
@@ -277,7 +282,8 @@ async def test_signal_that_waits_for_the_lock_of_a_poll_reaches_the_next_run(app
         app.execution = await app.start()
         await event(app.execution, "StepAdded", "main.check@1")
         await send(app, b=5, a=0)
-        assert await app.execution.result() == 5
+        await app.execution.result()
+    assert await unhandled(app.execution) == [5]
 
 
 @pytest.mark.parametrize("end", ["return", "continue"])
@@ -317,7 +323,7 @@ async def test_end_waits_for_handlers_that_have_waited_for_a_lock(app, either, e
     await send(app, b=5, a=0, close=0)
     await send(app, b=6, close=0)
     await app.resume(code, A, B, CLOSE, worker=either)
-    assert app.bank.calls == [5, -5, 6, -6]
+    assert (app.bank.calls, await unhandled(app.execution)) == ([5, -5, 6, -6], [])
 
 
 @pytest.mark.parametrize("is_busy", [False, True])

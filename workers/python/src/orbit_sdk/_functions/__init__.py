@@ -3,8 +3,8 @@
 - `targets`, `definition`, `options`, `body_types`, `context` and `step` are the API.
 - `loop`, `journal`, `replay`, `waiting`, `results` and `blocks` run the code against recorded results, without I/O.
 - `resume` begins a replay, after the trials in `block_trial` and `trials`.
-- `unread`, `losers`, `listeners`, `carry_over`, `signals`, `gate`, `background`, `defaults`, `captured`, `ordered_set`
-  and `unwinding` each keep one kind of ordinary code from going wrong.
+- `unread`, `losers`, `listeners`, `unfinished`, `carry_over`, `signals`, `gate`, `background`, `defaults`, `captured`,
+  `outer_writes`, `ordered_set` and `unwinding` each keep one kind of ordinary code from going wrong.
 - `activation` exchanges one function's updates with the node, and `runner` holds all activations of a worker.
 - `hints`, `lint`, `schema` and `document` inspect the code.
 - `history`, `check`, `stdio` and `cli` are the `orbit-functions` command, and `cases` runs it from a test.

@@ -5,7 +5,7 @@ It sends nothing. An error stops only the code that raised it.
 
 import math
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from .. import _json
@@ -140,7 +140,7 @@ class BlockTrial(Replay):
         group = request.key.rpartition("@")[0]
         return not any(key.startswith(f"{group}@") for key in self._missing)
 
-    def end(self, scope: Scope, entry: pb.FunctionEntry) -> None:
+    def end(self, scope: Scope, entry: pb.FunctionEntry, unhandled: Iterable[str] = ()) -> None:
         if not scope.is_closed:
             self._close_scope(scope)
 

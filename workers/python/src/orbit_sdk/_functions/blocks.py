@@ -58,7 +58,7 @@ def continue_as_new(replay: Replay, request: Request, input: object) -> None:
     state = captured.snapshot_beside(input, listeners, replay.function.code) if listeners else None
 
     def entry() -> pb.FunctionEntry | None:
-        # A signal that has only set a variable can still go to the next run.
+        # A signal that has only set a variable is listed instead.
         if state and (replay.turn > turn or not replay.carry_over.has_candidates) and state.has_changed():
             replay.fail(
                 f"continue_as_new at {request.spec['source']} took its input before a listener had finished and "

@@ -2,7 +2,6 @@
 
 import asyncio
 import dataclasses
-import dis
 import functools
 import gc
 import inspect
@@ -18,7 +17,16 @@ from enum import Enum
 from itertools import islice
 from logging import Logger, LoggerAdapter
 from operator import attrgetter, itemgetter
-from types import BuiltinFunctionType, CellType, CodeType, FunctionType, GenericAlias, MethodType, ModuleType, UnionType
+from types import (
+    BuiltinFunctionType,
+    CellType,
+    FrameType,
+    FunctionType,
+    GenericAlias,
+    MethodType,
+    ModuleType,
+    UnionType,
+)
 from typing import Any
 from uuid import UUID
 
@@ -32,7 +40,7 @@ MAX_DIGEST_MEMBERS = 16
 SCALARS = frozenset({type(None), bool, int, float, str, bytes})
 OPAQUE = (type, ModuleType, Enum, Logger, LoggerAdapter, asyncio.AbstractEventLoop)
 CONTAINERS = (list, tuple, deque, set, frozenset, bytearray)
-# `_members` finds all state of these.
+# `members_of` finds all state of these.
 TRANSPARENT = (CellType, FunctionType, MethodType, BuiltinFunctionType, functools.partial, asyncio.Future, dict)
 IMMUTABLE = (
     *(*SCALARS, complex, range, slice, Decimal, date, time, timedelta, tzinfo, re.Pattern),
@@ -40,7 +48,6 @@ IMMUTABLE = (
 )
 POINTER_BYTES = struct.calcsize("P")
 UNSET = object()
-MUTATORS = frozenset({"add", "append", "appendleft", "extend", "insert", "put_nowait", "setdefault", "update"})
 
 
 class Snapshot:
@@ -51,7 +58,7 @@ class Snapshot:
 
     def __init__(self, body: object, function: object, omits: Callable[[object], bool] = lambda _: False) -> None:
         self._members: list[tuple[object, list[Any]]] = []
-        seen, pending = set(map(id, _cells(function))), deque([body])
+        seen, pending = set(map(id, cells_of(function))), deque([body])
         self._is_complete, size = True, 0
         while pending and self._is_complete:
             if type(value := pending.popleft()) not in SCALARS and id(value) not in seen and not omits(value):
@@ -90,7 +97,7 @@ def _outer_state(coroutine: Any) -> list[Any]:
 
 
 def _state(value: Any) -> list[Any]:
-    members, kind = _members(value), type(value)
+    members, kind = members_of(value), type(value)
     if kind is BuiltinFunctionType:
         return [value.__self__]
     if issubclass(kind, dict):
@@ -102,13 +109,13 @@ def _state(value: Any) -> list[Any]:
 @functools.lru_cache(maxsize=1000)
 def _hides_state(kind: type) -> bool:
     """True if its objects are larger than their attributes explain, as those of most classes in C are."""
-    if issubclass(kind, (*OPAQUE, *TRANSPARENT, *CONTAINERS, *IMMUTABLE)) or _is_own(kind):
+    if issubclass(kind, (*OPAQUE, *TRANSPARENT, *CONTAINERS, *IMMUTABLE)) or is_own(kind):
         return False
     slots = sum(1 for _ in _slots(kind)) + (kind.__dictoffset__ > 0) + (kind.__weakrefoffset__ > 0)
     return kind.__basicsize__ > object.__basicsize__ + slots * POINTER_BYTES or kind.__itemsize__ > 0
 
 
-def _is_own(kind: type) -> bool:
+def is_own(kind: type) -> bool:
     return str(kind.__module__).startswith("orbit_sdk.")
 
 
@@ -117,37 +124,11 @@ def _slots(kind: type) -> Iterator[Any]:
         yield from filter(inspect.ismemberdescriptor, vars(base).values() if "__slots__" in vars(base) else ())
 
 
-def may_write_outside(body: object) -> bool:
-    """A guess from the bytecode: true if the body has a way to outer state, and assigns to or changes something."""
-    has_arguments = False
-    while isinstance(body, (functools.partial, MethodType)):
-        has_arguments, body = True, body.func if isinstance(body, functools.partial) else body.__func__
-    if not isinstance(body, FunctionType):
-        return False
-    values = list(map(_content, _cells(body)))
-    has_state = has_arguments or any(type(it) not in SCALARS and _members(it) for it in values)
-    helpers = [it for it in values if isinstance(it, FunctionType)]
-    return any(_writes(it.__code__, has_state) for it in (body, *helpers))
-
-
-def may_write_when_resumed(coroutine: Any) -> bool:
-    """The same guess for a suspended coroutine, and those that it awaits."""
+def frames_of(coroutine: Any) -> Iterator[FrameType]:
+    """The frames of a suspended coroutine and of those that it awaits, beginning with its own."""
     while frame := getattr(coroutine, "cr_frame", None):
-        is_library = frame.f_globals.get("__name__", "").startswith(("orbit_sdk.", "asyncio."))
-        if not is_library and _writes(frame.f_code, True):
-            return True
+        yield frame
         coroutine = coroutine.cr_await
-    return False
-
-
-@functools.lru_cache(maxsize=1000)
-def _writes(code: CodeType, has_state: bool) -> bool:
-    for instruction in dis.get_instructions(code):
-        if instruction.opname == "STORE_DEREF" and instruction.argval in code.co_freevars:
-            return True
-        if has_state and instruction.opname in ("STORE_ATTR", "STORE_SUBSCR"):
-            return True
-    return has_state and not MUTATORS.isdisjoint(code.co_names)
 
 
 def _are_same(before: list[Any], after: list[Any]) -> bool:
@@ -157,20 +138,20 @@ def _are_same(before: list[Any], after: list[Any]) -> bool:
     )
 
 
-def _members(value: Any) -> list[Any]:
+def members_of(value: Any) -> list[Any]:
     """The objects that a value refers to. It runs no method of a user's class."""
     kind = type(value)
     if kind is CellType:
-        return [_content(value)]
+        return [content_of(value)]
     if kind is FunctionType:
-        return [*_cells(value), value.__defaults__, value.__kwdefaults__]
+        return [*cells_of(value), value.__defaults__, value.__kwdefaults__]
     if kind is MethodType:
         return [value.__self__, value.__func__]
     if kind is functools.partial:
         return [value.func, value.args, value.keywords]
     if issubclass(kind, asyncio.Future):
         return [] if issubclass(kind, asyncio.Task) else [value.done()]
-    if issubclass(kind, OPAQUE) or _is_own(kind):
+    if issubclass(kind, OPAQUE) or is_own(kind):
         return []
     if issubclass(kind, dict):
         return [dict.__len__(value), *islice(dict.values(value), MAX_MEMBERS)]
@@ -190,11 +171,11 @@ def _attributes(value: Any) -> list[Any]:
     return found
 
 
-def _cells(function: object) -> tuple[CellType, ...]:
+def cells_of(function: object) -> tuple[CellType, ...]:
     return getattr(function, "__closure__", None) or ()
 
 
-def _content(cell: CellType) -> Any:
+def content_of(cell: CellType) -> Any:
     try:
         return cell.cell_contents
     except ValueError:
@@ -210,8 +191,8 @@ def body_digest(body: Callable[..., Any], function: object) -> str | None:
     if type(body) is MethodType:
         values.append(body.__self__)
     elif type(body) is FunctionType:
-        shared = set(map(id, _cells(function)))
-        values += [_content(cell) for cell in _cells(body) if id(cell) not in shared]
+        shared = set(map(id, cells_of(function)))
+        values += [content_of(cell) for cell in cells_of(body) if id(cell) not in shared]
         values += body.__defaults__ or ()
     plain = list(_plain_values(values))
     return digest(ascii(plain))[:12] if plain else None
@@ -231,4 +212,4 @@ def _plain_values(values: Iterable[Any], depth: int = 1) -> Iterator[Any]:
         elif kind in (int, float, UUID) or issubclass(kind, Enum):
             yield value
         elif depth and (kind in (dict, tuple) or dataclasses.is_dataclass(kind) or hasattr(kind, "model_fields")):
-            yield from _plain_values(_members(value), depth - 1)
+            yield from _plain_values(members_of(value), depth - 1)

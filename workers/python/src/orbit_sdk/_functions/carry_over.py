@@ -1,13 +1,14 @@
-"""Passes a signal on to the next run, if a listener has only put it into a variable that the code then leaves behind.
+"""Finds the signals that a listener has only put into a variable, which `continue_as_new` then leaves behind.
 
-This concerns the signals that have arrived since the last step began. They go back to the buffer if trial replays show
-that they only came too late:
+No trial can tell those from signals that the listener has declined, so they stay consumed and the node lists them. This
+concerns the signals that have arrived since the last step began, if trial replays show all of this:
 
 - Without them, the code continues with the same input.
-- It also does if they arrive after the other signals, as they will for the next run. So none has overwritten them.
-- It acts differently if they arrive earlier. Otherwise it may have read them, without a need to act.
+- No other signal has overwritten them, or has had the same effect.
+- The code acts differently if they arrive earlier. Otherwise it may have read them, without a need to act.
 """
 
+from bisect import bisect_left
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from copy import copy
@@ -16,7 +17,6 @@ from typing import TYPE_CHECKING
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .background import WAITS, log
-from .journal import EFFECTS
 from .names import is_internal
 from .step import Request, step_of
 
@@ -25,11 +25,9 @@ if TYPE_CHECKING:
 
 # Bounds the copy of the journal.
 MAX_BYTES = 4 << 20
-# It exceeds MAX_SIGNALS, so that a trial can move those between two records.
 RECORD_BYTES = 400
-# A signal that never has an effect would pass from run to run, so their number needs a bound.
-MAX_SIGNALS = 100
-MAX_SHORTER_TRIALS = 8
+# It exceeds the number of records, so that a trial can move any of them between two others.
+SEQ_SPACING = MAX_BYTES // RECORD_BYTES + 1
 
 
 class CarryOver:
@@ -39,6 +37,8 @@ class CarryOver:
         self.begin_trial: Callable[[Sequence[pb.FunctionStep]], Replay] | None = None
         # The input with which the code has continued as new.
         self.next_input: bytes | None = None
+        # The keys of the waits whose signals that input leaves behind.
+        self.unused: list[str] = []
         self._records: dict[str, pb.FunctionStep] = {}
         self._bytes = 0
         self._waits: list[Request] = []
@@ -76,7 +76,7 @@ class CarryOver:
         record.spec = spec
         record.is_revocable = False
         # The output of an inline step may have no `seq` yet, so any growing number replaces it.
-        record.seq = self._bytes
+        record.seq = self._bytes * SEQ_SPACING
 
     def continue_with(self, input: bytes) -> None:
         """Precedes the entry that continues as new."""
@@ -85,14 +85,10 @@ class CarryOver:
             message = "the run of execution %s is too long to tell whether the signal of %s has had an effect"
             log.warning(message, self._replay.task.execution_id, self._waits[-1])
             return
-        unused: list[Request] = []
         for signal in dict.fromkeys(it.spec["target"] for it in self._waits):
-            waits = [it for it in self._waits if it.spec["target"] == signal][-MAX_SIGNALS:]
-            waits = self._newest_without_effect(waits, unused)
-            if waits and not self._is_overwritten(waits) and self._is_missed(waits):
-                unused += waits
-        for wait in unused:
-            self._replay.emit_cancel(wait)
+            waits = self._newest_without_effect([it for it in self._waits if it.spec["target"] == signal])
+            if waits and self._is_missed(waits) and not self._reaches_input(waits):
+                self.unused += (it.key for it in waits)
 
     def is_idle(self, wait: Request) -> bool:
         """True if, without this signal, the code requests the same steps up to now."""
@@ -113,24 +109,23 @@ class CarryOver:
             self._replay.loop.runs += 1  # The watchdog must see the progress.
             trial.run_turn()
 
-    def _newest_without_effect(self, waits: list[Request], unused: list[Request]) -> list[Request]:
-        """Only the newest can go back, or their order would change. Two that undo each other have had an effect."""
-        found: list[Request] = []
-        for count in [*range(1, min(len(waits), MAX_SHORTER_TRIALS + 1)), len(waits)]:
-            if not self._is_same(omitted=[*unused, *waits[-count:]]):
-                break
-            found = waits[-count:]
-        return found
+    def _newest_without_effect(self, waits: list[Request]) -> list[Request]:
+        """The newest comes first, because two that undo each other have had an effect."""
+        if not self._is_same(omitted=waits[-1:]):
+            return []
+        return waits[bisect_left(range(len(waits) - 1), True, key=lambda first: self._is_same(omitted=waits[first:])) :]
 
-    def _is_overwritten(self, waits: list[Request]) -> bool:
-        others = [self._seq(it) for it in self._waits if it not in waits]
-        last = max(others, default=0)
-        return last > self._seq(waits[0]) and not self._is_same(moved=waits, after=max(last, self._seq(waits[-1])))
+    def _reaches_input(self, waits: list[Request]) -> bool:
+        """True if they would decide the input, had other signals not overwritten them or done the same."""
+        keys = {it.key for it in waits}
+        if not (others := [it for it in self._waits if it.key not in keys]):
+            return False
+        last = self._seq(others[-1])
+        if last > self._seq(waits[0]) and not self._is_same(moved=waits, after=max(last, self._seq(waits[-1]))):
+            return True
+        return self._is_same(omitted=others) and not self._is_same(omitted=self._waits)
 
     def _is_missed(self, waits: list[Request]) -> bool:
-        # The listener may be waiting for the lock of a poll.
-        if any(it.kind in EFFECTS and not is_internal(it.key) for it in self._replay.open.values()):
-            return True
         closure = self._closure and self._records.get(self._closure.key)
         return bool(closure and closure.seq > self._seq(waits[0])) or not self._is_same(moved=waits, after=0)
 

@@ -3,13 +3,14 @@
 A step *handles* a signal if that signal, or the result of a step that handles it, has led to it. While such a step is
 open, the scope is *ending*: its code goes on, but gets no further signal. A task still handles its signal after it has
 waited for a lock, a queue or an event, whatever has released it. A task that only gets a lock from a handler does not
-take over that signal.
+take over that signal. `unfinished` finds the signals whose handling the end stops nevertheless.
 """
 
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
@@ -20,6 +21,7 @@ from .loop import Scope, Task, current_task
 from .losers import loser_around
 from .names import blocks_around, is_internal, name_path
 from .step import Request, step_of
+from .unfinished import is_at_queue, place_of, unfinished_waits
 
 if TYPE_CHECKING:
     from .replay import Replay
@@ -44,6 +46,10 @@ class Handling:
     turn: int
     # The handling that has led to its wait.
     previous: "Handling | None"
+    # The key of its wait. For the result of a block, the keys of the waits in it that have taken a signal.
+    keys: list[str]
+    # The body of a scope, if it has awaited a task that has only fetched the signal.
+    main_task: Task | None = None
     steps: int = 0
     sleeps: Counter[str] = field(default_factory=Counter)
     # The number of further signals without which it counts as an endless poll.
@@ -98,15 +104,33 @@ class Listeners:
         self._endings: dict[Scope, Ending] = {}
         # The name paths of the blocks that have waits. A replay does not enter the finished ones.
         self._waiting_blocks: set[str] = set()
+        self._wait_paths: set[str] = set()
+        # For each block whose result is not yet delivered, the newest wait of each name path that has taken a signal.
+        self._taken: defaultdict[str, dict[str, str]] = defaultdict(dict)
 
     def note_waits(self, steps: Iterable[pb.FunctionStep]) -> None:
         """Takes the steps of the finished blocks."""
         for step in steps:
             if _json.parse(step.spec)["kind"] == "await":
                 self._note_wait(step.step)
+                if step.seq and not step.HasField("error_code"):
+                    self._note_taken(step.step)
 
     def _note_wait(self, key: str) -> None:
-        self._waiting_blocks.update(blocks_around(name_path(key)))
+        self._wait_paths.add(path := name_path(key))
+        self._waiting_blocks.update(blocks_around(path))
+
+    def _note_taken(self, key: str) -> None:
+        for block in blocks_around(key):
+            self._taken[block][name_path(key)] = key
+
+    def _keys_of(self, request: Request, result: pb.FunctionStep, taken: Iterable[str]) -> list[str]:
+        if request.kind != "race":
+            return [request.key] if request.kind == "await" else list(taken)
+        winner = f"{request.key}.{_json.parse(result.payload)['winner']}@"
+        keys = [key for key in taken if key.startswith(winner)]
+        # A sample of the journal lacks the steps of older races.
+        return keys or [key for key in [f"{winner}1"] if name_path(key) in self._wait_paths]
 
     def note_start(self, request: Request) -> None:
         request.handling = self._current
@@ -117,13 +141,17 @@ class Listeners:
 
     def note_delivery(self, request: Request, result: pb.FunctionStep) -> None:
         self._delivered, self._is_signal = request.handling, False
+        taken = self._taken.pop(request.key, {}).values()
         if result.HasField("error_code") or request.kind == "iteration":
             return
+        if request.kind == "await":
+            self._note_taken(request.key)
         # A block that begins in an ending scope gets no signal.
         is_signal = self._has_waits(request) and all(request.turn <= it.turn for it in self._around(request.scope))
         if is_signal or request.kind == "await":
             wait = name_path(request.key)
-            self._delivered = Handling(wait, request.scope, request.task, self._replay.turn + 1, request.handling)
+            keys = self._keys_of(request, result, taken)
+            self._delivered = Handling(wait, request.scope, request.task, self._replay.turn + 1, request.handling, keys)
             self._received[wait] += not (request.task and request.task.is_main and request.scope is self._replay.root)
             self._is_signal = True
             self._replay.loop.on_resume = self._note_resume
@@ -139,8 +167,17 @@ class Listeners:
         if own is None or (self._is_signal and not is_owner) or new.follows(own, in_listener=is_owner):
             task.handling = new
             # A task that has only fetched the signal, as for `asyncio.wait`, leaves it to the listener above it.
-            if self._is_signal and new.task and new.task.has_finished and not task.is_main:
-                new.task = task if task in new.task.lineage() else new.task
+            if self._is_signal and new.task and new.task.has_finished and task in new.task.lineage():
+                if not task.is_main:
+                    new.task = task
+                elif new.task.is_read or new.task.is_raced or new.task.gathers():
+                    new.main_task = task
+            place = place_of(task)
+            # The consumer of a queue has finished its item only when it is back there.
+            has_item = is_at_queue(task.woken_at) and not is_at_queue(place)
+            is_unfinished = has_item or (is_owner and new.task is not task)
+            task.interrupted = (task.interrupted or own) if is_unfinished else None
+            task.woken_at = task.woken_at if has_item else place
         elif self._is_signal:
             own.renew()
 
@@ -198,7 +235,8 @@ class Listeners:
                 return False
             self._report_polls(scope)
             if entry := self._endings[scope].entry():
-                replay.end(scope, entry)
+                unfinished = unfinished_waits(replay, scope, partial(self._is_handler, scope))
+                replay.end(scope, entry, [*unfinished, *replay.carry_over.unused])
         del self._endings[scope]
         return True
 
@@ -230,6 +268,13 @@ class Listeners:
             if self._is_polling(request) and self._is_in_background(request.handling, request.lineage(), scope):
                 message = "%s of execution %s counts as an endless poll, so %s stops it"
                 log.warning(message, request, replay.task.execution_id, scope.key)
+
+    def _is_handler(self, ending: Scope, task: Task) -> bool:
+        """False for the signals that the body of the scope has waited for, even if other code ends it."""
+        receiver = task.handling and (task.handling.main_task or task.handling.task)
+        if task is self._endings[ending].task or (receiver and receiver.is_main and receiver.scope is ending):
+            return False
+        return self._is_in_background(task.handling, task.lineage(), ending)
 
     def _is_in_background(self, handling: Handling | None, lineage: Iterable[Task], ending: Scope) -> bool:
         """True if a task handles a signal that the ending code has not waited for itself."""

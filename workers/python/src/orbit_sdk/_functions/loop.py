@@ -8,12 +8,15 @@ import sys
 import zlib
 from collections import deque
 from collections.abc import Callable, Generator, Iterator
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from .captured import Snapshot
+from .outer_writes import may_write_outside
 
 if TYPE_CHECKING:
     from .listeners import Handling
+    from .unfinished import Place
 
 log = logging.getLogger("orbit_sdk")
 
@@ -55,8 +58,8 @@ class Scope:
         self.only_waits = True
         # For a scope or iteration, the outer state when its body began.
         self.snapshot: Snapshot | None = None
-        # True for a block whose body seems to change an outer variable.
-        self.may_collect = False
+        # For a scope or iteration, its code.
+        self.body: object = None
         self.tasks: dict[Task, None] = {}
         self.open_steps: dict[str, None] = {}
         # The source line of each step that was created but not yet awaited.
@@ -67,6 +70,11 @@ class Scope:
     def is_over(self) -> bool:
         """True if the node has ended it or a block around it, as for the loser of a race. A replay skips its code."""
         return any(it.has_result for it in self.chain())
+
+    @cached_property
+    def may_collect(self) -> bool:
+        """True for a block whose body may change an outer variable."""
+        return may_write_outside(self.body)
 
     def chain(self) -> Iterator["Scope"]:
         """This scope, and those around it."""
@@ -96,6 +104,10 @@ class Task(asyncio.Task[Any]):
         self.parent = current_task() if options["loop"].is_running() else None
         # The signal that it handles.
         self.handling: Handling | None = self.parent.handling if self.parent else None
+        # The signal that it was in the middle of when a later one woke it.
+        self.interrupted: Handling | None = None
+        # Where it was waiting when it took on its signal.
+        self.woken_at: Place = ()
         # True while it waits for a lock or a semaphore.
         self.awaits_lock = False
         # The turn in which it has got one after waiting, or its parent had.

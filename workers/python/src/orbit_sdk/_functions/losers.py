@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any
 
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
-from .captured import may_write_when_resumed
 from .loop import Scope, Task
+from .outer_writes import may_write_when_resumed
 from .step import Request, step_of
 
 if TYPE_CHECKING:

@@ -15,7 +15,7 @@ from .._context import current_context
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from . import background, journal, waiting
-from .captured import Snapshot, may_write_outside
+from .captured import Snapshot
 from .carry_over import CarryOver
 from .definition import Function
 from .finished_blocks import KnownBlocks, UnverifiedEffects, has_changed
@@ -28,7 +28,7 @@ from .losers import Losers
 from .names import blocks_around, name_path
 from .overlaps import Overlaps
 from .results import Results
-from .signals import COLLECTED, Signals, is_collected
+from .signals import COLLECTED, Signals, is_collected, unhandled_entry
 from .step import Abort, Request, source_line
 from .trials import Trials
 from .unread import UnreadResults
@@ -254,14 +254,17 @@ class Replay:
         self.open[request.key], request.scope.open_steps[request.key] = request, None
         self.undispatched.add(request.key)
 
-    def end(self, scope: Scope, entry: pb.FunctionEntry) -> None:
-        """Ends a scope or the function with this entry."""
+    def end(self, scope: Scope, entry: pb.FunctionEntry, unhandled: Iterable[str] = ()) -> None:
+        """Ends a scope or the function with this entry. The node lists the signals of the `unhandled` waits."""
         if not scope.is_closed:
             scope.has_failed = entry.action == "fail"
             self.unread.give_back_in(scope, is_failure=scope.has_failed)
             if scope.has_failed:
                 self.unread.give_back_beside(scope)
             self._close_scope(scope)
+            for listing in (unhandled_entry(scope, wait) for wait in dict.fromkeys(unhandled)):
+                if listing.step not in self.journal.internal:
+                    self.emit(listing, scope)
             self.emit(entry, scope)
             self.expect_result(scope)
             if scope.parent and scope.parent.kind == "race":
@@ -400,8 +403,7 @@ class Replay:
 
     def watch(self, scope: Scope, body: object) -> None:
         """The body of a scope or iteration begins."""
-        is_in_race = any(it.kind == "race" for it in scope.chain())
-        scope.may_collect = bool(self.function._uses.lists["signals"] or is_in_race) and may_write_outside(body)
+        scope.body = body
         if not self.has_outer_writes:
             self._scope_paths[name_path(scope.key)] += 1
             scope.snapshot = Snapshot(body, self.function.code)

@@ -7,9 +7,10 @@ has recorded.
 import logging
 from collections.abc import Iterable
 
+from .. import _json
 from .._gen import worker_pb2 as pb
 from .loop import Scope
-from .names import blocks_around
+from .names import blocks_around, digest, name_of
 from .step import Request
 
 log = logging.getLogger("orbit_sdk")
@@ -19,6 +20,7 @@ STOP_CODES = ("STEP_CANCELLED", "DEADLINE_EXCEEDED")
 MAX_STOPPED = 1000
 # The `excerpt` of a wait whose signal the code seems to store outside its block.
 COLLECTED = "collected"
+UNHANDLED = "unhandled_signal"
 
 
 class Signals:
@@ -77,6 +79,13 @@ class Signals:
             scope = scope.parent
         is_stopped = scope is None or (wait.cancel_entry is not None and "key" not in wait.spec)
         return is_stopped and ("returns_signal" in wait.recorded if wait.recorded else self._node_returns)
+
+
+def unhandled_entry(scope: Scope, wait: str) -> pb.FunctionEntry:
+    """Has the node list the signal that this wait has taken as an open item."""
+    spec = _json.encode({"kind": "value", "source": f"{UNHANDLED} of {name_of(wait)}"})
+    step = f"{scope.key}.{UNHANDLED}@g{digest(wait)}"
+    return pb.FunctionEntry(action="add", step=step, spec=spec, payload=_json.encode(wait))
 
 
 def is_competing(wait: Request) -> bool:

@@ -1,0 +1,212 @@
+"""Judges from the bytecode whether code may change state outside itself. The signal of such code must not arrive again.
+
+Code counts as harmless only if it assigns to no outer variable, and either reaches no mutable object or does nothing
+that could change one. Its helpers count with it. Globals are no state, because they outlive a run.
+"""
+
+import dis
+import functools
+import inspect
+from collections.abc import Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from types import BuiltinFunctionType, CodeType, FunctionType, MethodType
+from typing import Any
+
+from .captured import IMMUTABLE, OPAQUE, UNSET, cells_of, content_of, frames_of, is_own, members_of
+
+# Code with more helpers counts as a change.
+MAX_HELPERS = 200
+LIBRARIES = ("orbit_sdk", "asyncio", "anyio", "logging", "contextlib", "json")
+ACTIONS = frozenset({"step", "start", "call", "send_signal", "publish", "set_attributes", "reply"})
+WAITS = frozenset({"wait_for_signal", "receive_signal", "sleep", "sleep_until"})
+CONTEXT_METHODS = ACTIONS | WAITS | {"scope", "race", "repeat", "now", "random", "uuid"}
+LOG_METHODS = frozenset({"debug", "info", "warning", "error", "exception", "critical", "log"})
+READERS = frozenset({"wait", "is_set", "done", "result", "keys", "values", "items", "copy"})
+WRITING_BUILTINS = (setattr, delattr, next, anext)
+STORES = ("STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_ATTR", "DELETE_SUBSCR")
+CALLS = ("CALL", "CALL_KW")
+LOADS = ("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_FAST", "LOAD_FAST_CHECK", "LOAD_FAST_BORROW")
+
+
+def may_write_outside(body: object) -> bool:
+    search = _Search()
+    search.visit(body)
+    return search.may_write
+
+
+def may_write_when_resumed(coroutine: Any) -> bool:
+    """The same for a suspended coroutine, and those that it awaits."""
+    search = _Search()
+    for frame in frames_of(coroutine):
+        if not _is_library(frame.f_globals.get("__name__")):
+            search.visit_code(frame.f_code, frame.f_locals, frame.f_globals)
+    return search.may_write
+
+
+@dataclass
+class _Load:
+    """An expression such as `cart.items.append`. It has no `variable` if it begins with the result of another."""
+
+    variable: str | None
+    is_global: bool
+    attributes: list[str]
+    is_method_call: bool = False
+
+
+@dataclass
+class _Summary:
+    loads: list[_Load]
+    assigns_outside: bool = False
+    # True if it assigns to an attribute or item, or has an operator such as `+=`.
+    stores: bool = False
+
+
+class _Search:
+    def __init__(self) -> None:
+        self._writes = False
+        # The mutable objects that the code uses as a whole, so that any of its operations may concern them.
+        self._state: list[object] = []
+        self._stores = False
+        # The methods that it calls on unknown objects.
+        self._methods: set[str] = set()
+        self._helpers: set[tuple[int, int]] = set()
+
+    @property
+    def may_write(self) -> bool:
+        methods = self._methods - READERS
+        may_change = self._stores or not methods <= CONTEXT_METHODS | LOG_METHODS
+        return self._writes or any(may_change or any(hasattr(type(it), name) for name in methods) for it in self._state)
+
+    def visit(self, value: Any) -> None:
+        if isinstance(value, functools.partial):
+            for part in (value.func, *value.args, *value.keywords.values()):
+                self.visit(part)
+        elif isinstance(value, (MethodType, BuiltinFunctionType)) and _is_mutable(value.__self__):
+            self._visit_method(value.__self__, getattr(value, "__func__", value))
+        elif inspect.isroutine(value):
+            self._visit_function(getattr(value, "__func__", value))
+        elif _is_mutable(value) and not any(it is value for it in self._state):
+            self._state.append(value)
+            if callable(value):
+                self._visit_method(value, type(value).__call__)
+            for member in filter(callable, members_of(value)):
+                self.visit(member)
+
+    def visit_code(self, code: CodeType, variables: Mapping[str, Any], globals: Mapping[str, Any]) -> None:
+        summary = _summarise(code)
+        self._writes |= summary.assigns_outside
+        self._stores |= summary.stores
+        for load in summary.loads:
+            name = load.variable or ""
+            if load.is_global:
+                self._stores |= any(it.__name__ == name for it in WRITING_BUILTINS)
+                self._visit_global(globals.get(name), load.attributes)
+            elif name in variables:
+                self._visit_captured(variables[name], load)
+            elif load.is_method_call:
+                self._methods.add(load.attributes[-1])
+
+    def _visit_global(self, value: Any, attributes: Iterable[str]) -> None:
+        for name in attributes:
+            value = inspect.getattr_static(value, name, None)
+        while isinstance(value, functools.partial):
+            value = value.func
+        if isinstance(function := getattr(value, "__func__", value), (FunctionType, BuiltinFunctionType)):
+            self._visit_function(function)
+
+    def _visit_captured(self, value: Any, load: _Load) -> None:
+        for name in load.attributes:
+            member = inspect.getattr_static(value, name, UNSET)
+            if member is UNSET or inspect.isdatadescriptor(member):
+                self._methods.update(load.attributes[-1:] if load.is_method_call else ())
+                # The variable may get its object later.
+                value = UNSET if value is None else value
+                break
+            if inspect.isroutine(member) and _is_mutable(value) and hasattr(type(value), name):
+                self._visit_method(value, member)
+                return
+            value = member
+        self.visit(value)
+
+    def _visit_method(self, owner: object, method: Any) -> None:
+        if isinstance(method, FunctionType) and not _is_library(method.__module__):
+            self._state.append(owner)
+            self._visit_function(method, owner)
+        else:
+            name = getattr(method, "__name__", "")
+            self._writes |= not (name in READERS or (name == "get" and type(owner) is dict))
+
+    def _visit_function(self, function: Any, owner: object = UNSET) -> None:
+        identity, module = (id(function), id(owner)), getattr(function, "__module__", None)
+        if identity in self._helpers or _is_library(module):
+            return
+        self._helpers.add(identity)
+        if not isinstance(function, FunctionType) or len(self._helpers) > MAX_HELPERS:
+            self._stores |= module not in ("builtins", None) or function in WRITING_BUILTINS
+            return
+        code = function.__code__
+        variables = dict(zip(code.co_freevars, map(content_of, cells_of(function)), strict=True))
+        if owner is not UNSET and code.co_argcount:
+            variables[code.co_varnames[0]] = owner
+        for default in (*(function.__defaults__ or ()), *(function.__kwdefaults__ or {}).values()):
+            self.visit(default)
+        self.visit_code(code, variables, function.__globals__)
+
+
+def _is_mutable(value: object) -> bool:
+    return not (issubclass(type(value), (*IMMUTABLE, *OPAQUE, FunctionType)) or is_own(type(value)))
+
+
+def _is_library(module: object) -> bool:
+    return str(module).lstrip("_").partition(".")[0] in LIBRARIES
+
+
+@functools.lru_cache(maxsize=1000)
+def _summarise(code: CodeType) -> _Summary:
+    summary = _Summary([])
+    _scan(code, frozenset(code.co_freevars), summary)
+    return summary
+
+
+def _scan(code: CodeType, outer: frozenset[str], summary: _Summary) -> None:
+    """Adds the operations of the code, and of the functions that it defines."""
+    instructions = (it for it in dis.get_instructions(code) if it.opname != "EXTENDED_ARG")
+    load: _Load | None = None
+    for it in _without_action_arguments(instructions):
+        if it.opname in ("LOAD_ATTR", "LOAD_METHOD"):
+            if load is None:
+                summary.loads.append(load := _Load(None, False, []))
+            load.attributes.append(it.argval)
+            load.is_method_call = _is_method_call(it)
+            load = None if load.is_method_call else load
+            continue
+        load = None
+        if it.opname in LOADS:
+            summary.loads.append(load := _Load(it.argval, it.opname == "LOAD_GLOBAL", []))
+        elif isinstance(it.argval, CodeType):
+            _scan(it.argval, outer.intersection(it.argval.co_freevars), summary)
+        summary.assigns_outside |= it.opname in ("STORE_DEREF", "DELETE_DEREF") and it.argval in outer
+        summary.stores |= it.opname in STORES or (it.opname == "BINARY_OP" and it.argrepr.endswith("="))
+
+
+def _without_action_arguments(instructions: Iterator[dis.Instruction]) -> Iterator[dis.Instruction]:
+    """An action only passes its arguments on, and a step's body runs apart. Calls among the arguments remain."""
+    for it in instructions:
+        yield it
+        if _is_method_call(it) and it.argval in ACTIONS:
+            arguments = []
+            for next_one in instructions:
+                if next_one.opname in CALLS and _span(next_one)[0] <= _span(it)[1]:
+                    break
+                arguments.append(next_one)
+            calls = [_span(call) for call in arguments if call.opname in CALLS]
+            yield from (part for part in arguments if any(start <= _span(part)[0] < end for start, end in calls))
+
+
+def _is_method_call(it: dis.Instruction) -> bool:
+    return it.opname == "LOAD_METHOD" or (it.opname == "LOAD_ATTR" and "NULL|self" in it.argrepr)
+
+
+def _span(instruction: dis.Instruction) -> tuple[tuple[int, int], tuple[int, int]]:
+    it = instruction.positions or dis.Positions()
+    return (it.lineno or 0, it.col_offset or 0), (it.end_lineno or 0, it.end_col_offset or 0)

@@ -1,0 +1,125 @@
+"""Finds the signals whose handling the end of a scope cuts short, so that the node lists them as open items.
+
+A task that has taken on a signal is still handling it, whatever it is blocked on, unless it is *idle*: it waits for a
+signal, or it is a consumer that is back where it gets its work. Nor does a task count that the code has given up.
+"""
+
+import asyncio
+from collections.abc import Callable, Iterator
+from types import CodeType
+from typing import TYPE_CHECKING, Any
+
+from .captured import frames_of
+from .loop import Gather, RacedGather, Scope, Task
+from .names import name_path
+from .step import Request
+
+if TYPE_CHECKING:
+    from .listeners import Handling
+    from .replay import Replay
+
+Place = tuple[tuple[CodeType, int], ...]
+
+
+def place_of(task: Task) -> Place:
+    return tuple((frame.f_code, frame.f_lasti) for frame in frames_of(task.get_coro()))
+
+
+def is_at_queue(place: Place) -> bool:
+    return bool(place) and place[-1][0] is asyncio.Queue.get.__code__
+
+
+def unfinished_waits(replay: "Replay", scope: Scope, is_in_background: Callable[[Task], bool]) -> Iterator[str]:
+    """The keys of the waits that have taken those signals."""
+    tasks = list(_tasks_in(replay, scope))
+    if not (handlers := list(filter(is_in_background, tasks))):
+        return
+    graph = _WaitGraph(replay)
+    excused: set[Task] = set()
+    for task in tasks:
+        if task.cancelling():
+            excused.update(graph.tasks_below(task))
+        elif task.handling and (graph.is_idle(task) or _has_lost_for(task, task.handling)):
+            excused.update(it for it in graph.tasks_below(task) if it.handling is task.handling)
+    for task in handlers:
+        if task not in excused and (handling := task.interrupted or task.handling):
+            yield from handling.keys
+            if is_at_queue(task.woken_at):
+                yield from _backlog(handling, tasks)
+
+
+def _tasks_in(replay: "Replay", scope: Scope) -> Iterator[Task]:
+    yield from (task for task in scope.tasks if not task.has_finished)
+    for key in scope.open_steps:
+        if (inner := replay.open[key].inner) and not inner.is_closed:
+            yield from _tasks_in(replay, inner)
+
+
+def _has_lost_for(task: Task, handling: "Handling") -> bool:
+    """True if the code that handles this signal has gone on without the task."""
+    return task.is_abandoned and not (handling.task and task in handling.task.lineage())
+
+
+def _backlog(oldest: "Handling", tasks: list[Task]) -> Iterator[str]:
+    """The later signals of the same listener. A consumer that has not been idle since may be at any of them."""
+    for task in tasks:
+        later: list[str] = []
+        handling = task.handling
+        while handling and handling.turn > oldest.turn:
+            later += handling.keys if handling.wait == oldest.wait else ()
+            handling = handling.previous
+        yield from reversed(later)
+
+
+class _WaitGraph:
+    """Leads from each task to the tasks and steps that it awaits."""
+
+    def __init__(self, replay: "Replay") -> None:
+        self._open = replay.open
+        self._requests = {id(it.future): it for it in replay.open.values() if it.future}
+
+    def tasks_below(self, task: Task) -> list[Task]:
+        return [it for it in self._below(task) if isinstance(it, Task)]
+
+    def is_idle(self, task: Task) -> bool:
+        return any(_is_listening(it) if isinstance(it, Request) else _is_idle_consumer(it) for it in self._below(task))
+
+    def _below(self, task: Task) -> Iterator[Task | Request]:
+        seen: set[int] = set()
+        pending: list[Any] = [task]
+        while pending:
+            node = pending.pop()
+            if id(node := self._requests.get(id(node), node)) in seen:
+                continue
+            seen.add(id(node))
+            if isinstance(node, Request):
+                yield node
+                if inner := node.inner:
+                    pending += (it for it in inner.tasks if it.is_main)
+                    pending += (self._open[key] for key in inner.open_steps if inner.kind == "race")
+            elif isinstance(node, Task) and not node.has_finished:
+                yield node
+                pending += _awaited_by(node)
+            elif type(node) in (Gather, RacedGather):
+                pending += node._children
+
+
+def _awaited_by(task: Any) -> list[object]:
+    """Only the frames of asyncio's combinators say which tasks they wait for."""
+    frames = list(frames_of(task.get_coro()))
+    is_combinator = frames and frames[-1].f_globals.get("__name__") in ("asyncio.tasks", "asyncio.taskgroups")
+    names = frames[-1].f_locals if is_combinator else {}
+    return [task._fut_waiter, names.get("fut"), *names.get("fs", ()), *getattr(names.get("self"), "_tasks", ())]
+
+
+def _is_listening(request: Request) -> bool:
+    """A keyed wait that follows another signal expects an answer for that one."""
+    is_answer = "key" in request.spec and request.handling and request.handling.wait != name_path(request.key)
+    return bool(request.revocable_seq) or (request.kind == "await" and not is_answer)
+
+
+def _is_idle_consumer(task: Task) -> bool:
+    if not task.handling or any(it is task.handling.task for it in task.lineage()):
+        return False
+    place = place_of(task)
+    return is_at_queue(place) or (bool(place) and place == task.woken_at)

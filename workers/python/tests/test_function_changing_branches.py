@@ -1,0 +1,124 @@
+"""The signal of a losing branch goes back only if the branch cannot have changed outer state."""
+
+import asyncio
+import heapq
+import logging
+from dataclasses import dataclass, field
+from functools import partial
+
+import pytest
+from function_support import event
+from orbit_sdk._functions.outer_writes import may_write_outside
+from test_function_signals import A, B
+
+log = logging.getLogger(__name__)
+
+
+@dataclass
+class Cart:
+    total: int = 0
+    items: list[int] = field(default_factory=list)
+
+    def deposit(self, cents):
+        self.total += cents
+
+    step = deposit
+
+    async def approval(self, ctx):
+        return await self.answer(ctx)
+
+    async def answer(self, ctx):
+        return await ctx.wait_for_signal("answer", A, key=self.total)
+
+
+class Till(Cart):
+    __call__ = Cart.deposit
+
+
+def pay(cart, cents):
+    cart.deposit(cents)
+
+
+def advance(machine):
+    machine.step(1)
+
+
+async def approval(ctx, cart):
+    answer = await asyncio.wait_for(ctx.wait_for_signal("answer", A), 60)
+    log.info("%s for %s", answer, cart)
+    return answer
+
+
+def changing(ctx, cart, items, done):
+    deposit = cart.deposit
+    handlers = {"pay": deposit}
+    till = Till()
+    return {
+        "method": lambda: cart.deposit(1),
+        "method of a member": lambda: cart.items.sort(),
+        "built-in method": lambda: items.pop(),
+        "method of an item": lambda: items[0].deposit(1),
+        "bound method": lambda: deposit(1),
+        "callable": lambda: till(1),
+        "table": lambda: handlers["pay"](1),
+        "helper": lambda: pay(cart, 1),
+        "method named like one of ctx": lambda: advance(cart),
+        "partial": partial(pay, cart, 1),
+        "default": lambda it=cart: it.deposit(1),
+        "library": lambda: heapq.heappush(items, 1),
+        "builtin": lambda: setattr(cart, "total", 1),
+        "event": lambda: done.set(),
+        "comprehension": lambda: [cart.deposit(it) for it in (1, 2)],
+        "argument of an action": lambda: ctx.publish("total", pay(cart, 1)),
+    }
+
+
+def harmless(ctx, cart, items, done):
+    return {
+        "wait": lambda: ctx.wait_for_signal("answer", A, timeout=cart.total),
+        "helper": lambda: approval(ctx, cart),
+        "method": lambda: cart.approval(ctx),
+        "log": lambda: log.info("%s", len(items)),
+        "event": lambda: done.wait(),
+        "own object": lambda: Cart().deposit(cart.total),
+        "step": lambda: ctx.step("pay", cart.deposit, items),
+    }
+
+
+@pytest.mark.parametrize(
+    ("bodies", "name"), [(it, name) for it in (changing, harmless) for name in it(0, Cart(), 0, 0)]
+)
+async def test_body_counts_as_changing_unless_it_is_harmless(app, bodies, name):
+    async def code(_, ctx):
+        return may_write_outside(bodies(ctx, Cart(), [Cart()], asyncio.Event())[name])
+
+    assert await app.run(code) is (bodies is changing)
+
+
+@pytest.mark.parametrize(("deposit", "totals"), [("method", [100, 0]), ("helper", [100, 0]), (None, [0, 100])])
+async def test_losing_branch_returns_its_signal_unless_it_has_deposited_it(app, either, deposit, totals):
+    async def code(_, ctx):
+        async def by_method():
+            cart.deposit(await ctx.wait_for_signal("add", A))
+            await ctx.sleep("cooling_off", "1d")
+
+        async def by_helper():
+            pay(cart, await ctx.wait_for_signal("add", A))
+            await ctx.sleep("cooling_off", "1d")
+
+        async def only_wait():
+            log.info("%s for %s", await ctx.wait_for_signal("add", A), cart)
+            await ctx.sleep("cooling_off", "1d")
+
+        cart = Cart()
+        fill = {"method": by_method, "helper": by_helper, None: only_wait}[deposit]
+        await ctx.race("period", ctx.scope("fill", fill), ctx.wait_for_signal("end", B))
+        return [cart.total, await ctx.wait_for_signal("later", A)]
+
+    async with app.serve(code, A, B, worker=either):
+        execution = await app.start()
+        await execution.signal("a", 100)
+        await event(execution, "StepAdded", "main.period@1.fill@1.cooling_off@1")
+        await execution.signal("b", 0)
+        await execution.signal("a", 0)
+        assert await execution.result() == totals
