@@ -7,7 +7,7 @@ from random import Random
 
 from . import edits
 from .edits import Edit
-from .program import CHARGES, REPEATED, VARIABLES, Block, Form, Program, Statement
+from .program import CHARGES, COLLECTORS, LAST_LISTENERS, REPEATED, Block, Form, Program, Statement
 
 # A race takes two of the engine's eight levels.
 MAX_DEPTH = 3
@@ -44,7 +44,7 @@ BLOCKS = {
 # `orbit test` runs no body, and does not look into finished blocks.
 NODE_FORMS = (Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.OUTER_FLAG, Form.OUTER_TOTAL)
 # These have fixed places in the function's own body.
-PLACED_FORMS = (Form.GATE, Form.COLLECT, Form.COUNT, Form.DEADLINE, Form.WATCH, *VARIABLES)
+PLACED_FORMS = (Form.GATE, Form.COUNT, Form.DEADLINE, Form.WATCH, *COLLECTORS, *LAST_LISTENERS)
 COMMON_FORMS = (Form.STEP, Form.STEP, Form.CALL, Form.SCOPE, Form.PUBLISH)
 
 
@@ -54,10 +54,10 @@ def generate(seed: int, host: Host) -> Case:
     body = generator.block(0, random.randint(2, 4))
     program = Program(body, runs=random.choice((1, 1, 1, 2)))
     if host is Host.SIMULATED:
-        return Case(seed, generator.with_counters(generator.with_flag(program)))
+        return Case(seed, generator.with_counters(generator.with_last_listener(program)))
     # The two passes of `orbit test` would each generate an id, and so differ.
     program = generator.with_gate(replace(program, generates_id=random.random() < 0.15))
-    program = generator.with_counters(generator.with_flag(generator.with_collector(program)))
+    program = generator.with_counters(generator.with_last_listener(generator.with_collector(program)))
     if random.random() < 0.08:
         return Case(seed, *generator.with_watch(program))
     return Case(seed, program, edits.choose(random, program) if random.random() < 0.6 else None)
@@ -90,7 +90,8 @@ class _Generator:
     def with_collector(self, program: Program) -> Program:
         if self._random.random() >= 0.1:
             return program
-        return replace(program, body=self._insert(program.body, Statement(Form.COLLECT, next(self._ids))))
+        collector = Statement(self._random.choice(COLLECTORS), next(self._ids))
+        return replace(program, body=self._insert(program.body, collector))
 
     def with_counters(self, program: Program) -> Program:
         """Adds statements that count signals. Each occurs at most once, so that no other wait takes its signals."""
@@ -101,14 +102,13 @@ class _Generator:
                 program = replace(program, body=body)
         return program
 
-    def with_flag(self, program: Program) -> Program:
-        """Ends the body with a listener that only sets a variable. The SDKs cannot judge one after outer writes."""
-        writes_outside = any(
-            it.form in (Form.OUTER_FLAG, Form.OUTER_TOTAL, Form.COLLECT) for it in program.statements()
-        )
+    def with_last_listener(self, program: Program) -> Program:
+        """Ends the body with a listener that has no steps. The SDKs cannot judge its signals after outer writes."""
+        writes_outside = any(it.form in (Form.OUTER_FLAG, Form.OUTER_TOTAL, *COLLECTORS) for it in program.statements())
         if program.runs == 1 or writes_outside or self._random.random() >= 0.6:
             return program
-        return replace(program, body=(*program.body, Statement(self._random.choice(VARIABLES), next(self._ids))))
+        listener = Statement(self._random.choice(LAST_LISTENERS), next(self._ids))
+        return replace(program, body=(*program.body, listener))
 
     def with_watch(self, program: Program) -> tuple[Program, Edit]:
         """Begins the body with a read of what a timer changes later, and puts a late step before that read."""

@@ -134,7 +134,9 @@ class _Interpreter:
                 raise _Failed
             case Form.RAISE:
                 raise _Failed
-            case Form.SLEEP | Form.OVERDUE_SLEEP | Form.PUBLISH | Form.MALFORMED_WAIT | Form.FLAG | Form.TALLY:
+            case Form.SLEEP | Form.OVERDUE_SLEEP | Form.PUBLISH | Form.MALFORMED_WAIT:
+                return v
+            case Form.FLAG | Form.TALLY | Form.GUARD | Form.STALL:
                 return v
             case Form.GATE:
                 self._report(it, label)
@@ -143,7 +145,7 @@ class _Interpreter:
                 return v + self._report(it, label)
             case Form.SELECT | Form.SELECT_SCOPES | Form.SELECT_NATIVE | Form.SELECT_NO_CANCEL | Form.SELECT_HELPERS:
                 return v + self._report(it, label)
-            case Form.COLLECT | Form.DEADLINE:
+            case Form.COLLECT | Form.DEPOSIT | Form.DEADLINE:
                 return v + sum(self._report(it, f"{label}.{n}") for n in range(self._count(it, label)))
             case Form.COUNT:
                 return self._count_votes(it, v, label)

@@ -10,6 +10,8 @@ from .history import Event, Run, in_code_order, name_of, read_runs
 
 REFUSED_CODE = "REFUSED"
 """The preludes replace a function that the SDK refuses to register with one that fails with this code."""
+UNHANDLED = "unhandled_signal"
+"""The name of the step with which an SDK has a signal listed as an open item."""
 
 
 class Status(StrEnum):
@@ -46,9 +48,11 @@ class Observation:
     consumed_signals: list[tuple[int, Any]] = field(default_factory=list)
     """The id of the waiting statement, and the payload. A signal that went back to the buffer does not count."""
     forgotten_flags: list[int] = field(default_factory=list)
-    """The signals that have only set a variable, after the code has read it, in a run that has continued as new."""
-    recounted_signals: list[int] = field(default_factory=list)
-    """The signals that have gone back to the buffer after the code has read their tally."""
+    """The signals that have only set a variable, after the code has read it, and that are not listed."""
+    redelivered_signals: list[int] = field(default_factory=list)
+    """The signals that have gone back to the buffer after a listener has received them."""
+    listed_signals: list[int] = field(default_factory=list)
+    """The signals that the SDK has reported as unhandled."""
     open_items: list[int] = field(default_factory=list)
     """The signals that a block has taken before a further step, and that the node lists because it was stopped."""
     stranded_signals: list[int] = field(default_factory=list)
@@ -70,39 +74,47 @@ def has_stopped(event: Event) -> bool:
 
 
 def _forgotten_flags(events: Sequence[Event]) -> Iterator[int]:
-    """The signals that have set a flag after its read, and stay consumed.
+    """The signals that have set a flag after its read, and stay consumed when the run continues as new.
 
-    One that a step follows stays consumed by design. So do all after it, because no trial can have them arrive in time.
+    One that a step follows is not listed, by design. Nor is any after it, because no trial can have them arrive in time.
     """
     flags: dict[str, int] = {}
-    must_return = False
+    must_list = False
     for event in events:
         name = name_of(event)
-        is_passive = not name or name.startswith(("flag", "continue_as_new")) or name == event["step"]
+        is_passive = not name or name.startswith(("flag", "continue_as_new", UNHANDLED)) or name == event["step"]
         if event["type"] == "WorkflowCreated":
-            yield from flags.values() if must_return else ()
+            yield from flags.values() if must_list else ()
             flags.clear()
-            must_return = False
+            must_list = False
         elif event["type"] == "StepSucceeded" and name.startswith("flag_check"):
             flags.clear()
-            must_return = True
+            must_list = True
         elif event["type"] == "StepSucceeded" and re.fullmatch(r"flag\d+", name):
             flags[event["step"]] = event["output"]
         elif event["type"] == "SignalReturned":
             flags.pop(event["step"], None)
         elif event["type"] in ("StepAdded", "StepSucceeded") and not is_passive and flags:
-            must_return = False
+            must_list = False
 
 
-def _recounted_signals(runs: Sequence[Run]) -> Iterator[int]:
-    """The code has counted the signals that arrived before the end of its period."""
+def _redelivered_signals(runs: Sequence[Run]) -> Iterator[int]:
+    """A listener has received the signals that arrived before the end of its period."""
     for run in runs:
         for name, period in run.results.items():
-            if match := re.fullmatch(r"tally_period(\d+)", name):
+            if match := re.fullmatch(r"(?:tally|guard)_period(\d+)", name):
                 for signal in run.signals.values():
                     is_returned = any(it.statement == int(match[1]) and it.is_returned for it in signal.takes)
                     if signal.seq < period["seq"] and is_returned:
                         yield signal.payload
+
+
+def _listed_signals(events: Sequence[Event]) -> Iterator[Any]:
+    outputs: dict[str, Any] = {}
+    for event in (it for it in events if it["type"] == "StepSucceeded"):
+        outputs[event["step"]] = event.get("output")
+        if name_of(event) == UNHANDLED:
+            yield outputs.get(event["output"])
 
 
 def _open_items(events: Sequence[Event]) -> Iterator[tuple[int, bool]]:
@@ -146,11 +158,13 @@ def read_history(events: Sequence[Event]) -> Observation:
     consumed = [signal for run in runs for signal in run.signals.values() if signal.is_consumed]
     events = in_code_order(events)
     open_items = list(_open_items(events))
+    listed = list(_listed_signals(events))
     seen = Observation(
         runs=runs,
         consumed_signals=[(signal.takes[-1].statement, signal.payload) for signal in consumed],
-        forgotten_flags=list(_forgotten_flags(events)),
-        recounted_signals=list(_recounted_signals(runs)),
+        forgotten_flags=[payload for payload in _forgotten_flags(events) if payload not in listed],
+        listed_signals=listed,
+        redelivered_signals=list(_redelivered_signals(runs)),
         open_items=[payload for payload, _ in open_items],
         stranded_signals=[payload for payload, is_stranded in open_items if is_stranded],
     )

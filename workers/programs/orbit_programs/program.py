@@ -46,6 +46,7 @@ class Form(StrEnum):
     SELECT_HELPERS = auto()
     SELECT_GROUP = auto()
     COLLECT = auto()
+    DEPOSIT = auto()
     COUNT = auto()
     DEADLINE = auto()
     WATCH = auto()
@@ -72,6 +73,8 @@ class Form(StrEnum):
     LISTEN_BUG = auto()
     FLAG = auto()
     TALLY = auto()
+    GUARD = auto()
+    STALL = auto()
     SPAWN = auto()
     OUTER_FLAG = auto()
     OUTER_TOTAL = auto()
@@ -80,8 +83,11 @@ class Form(StrEnum):
 CHARGES = (Form.STEP, Form.CALL, Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.CAMEL_CASE)
 QUOTES = (Form.TYPED_STEP, Form.TYPED_CALL, Form.UNTYPED_STEP)
 SELECTS = tuple(form for form in Form if form.startswith("select"))
-VARIABLES = (Form.FLAG, Form.TALLY)
-"""Listeners that only set a variable. The code reads a flag before its last sleep, and a tally after it."""
+COLLECTORS = (Form.COLLECT, Form.DEPOSIT)
+"""Branches that lose a race after they have stored signals outside, directly or through a method."""
+LAST_LISTENERS = (Form.FLAG, Form.TALLY, Form.GUARD, Form.STALL)
+"""Listeners without steps, at the end of the body. The code reads a flag before its last sleep, and a tally after it.
+A guard declines signals during that sleep, and a stall blocks for ever after its first."""
 LISTENERS = (Form.LISTEN, Form.LISTEN_LOCK, Form.LISTEN_CANCEL, Form.LISTEN_FAILURE, Form.LISTEN_BUG)
 CONCURRENT_FORMS = (Form.FAN_OUT, Form.AS_COMPLETED, Form.GATHER, Form.TASK_GROUP)
 REPEATED = (Form.LOOP, Form.REPEAT, Form.FAN_OUT, Form.AS_COMPLETED)
@@ -89,6 +95,7 @@ OWN_SIGNALS = {
     Form.GATE: "go",
     Form.MALFORMED_WAIT: "dated",
     Form.COLLECT: "item",
+    Form.DEPOSIT: "item",
     Form.COUNT: "vote",
     Form.DEADLINE: "bid",
 }
@@ -128,7 +135,7 @@ class Statement:
             return ("note",)
         if self.form in (Form.WAIT, Form.TIMED_WAIT):
             return ("left" if self.id % 2 else "right",)
-        if self.form in VARIABLES:
+        if self.form in LAST_LISTENERS:
             return ("stop",)
         return (OWN_SIGNALS[self.form],) if self.form in OWN_SIGNALS else ()
 

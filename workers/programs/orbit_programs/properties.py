@@ -11,10 +11,13 @@ from .generator import Case
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
 from .order import misordered
-from .program import CONCURRENT_FORMS, LISTENERS, VARIABLES, Form, walk
+from .program import CONCURRENT_FORMS, LAST_LISTENERS, LISTENERS, Form, walk
 
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
+
+# The end of a scope may leave the signals of these unhandled.
+LISTABLE_FORMS = (Form.FLAG, Form.GUARD, Form.STALL)
 
 # The SDKs refuse to retire a step that a signal has overlapped. An old worker can record that after the check.
 RETIRED_OVERLAP = "has received a signal during the retired step"
@@ -34,6 +37,7 @@ class Kind(StrEnum):
     UNPREDICTED = "unpredicted suspension"
     LOST_SIGNAL = "lost signal"
     WRONG_SIGNAL = "wrong signal"
+    NEEDLESS_ITEM = "needless open item"
     SIGNAL_ORDER = "signal out of order"
     REPLAY = "replay differs"
     DEPLOY = "deploy refused"
@@ -168,27 +172,30 @@ def _signals_received(expected: Expectation, seen: Observation) -> Iterator[Viol
 
 def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
     for payload in seen.forgotten_flags:
-        yield Violation(Kind.LOST_SIGNAL, f"{payload} has only set a variable, and has not reached the next run")
-    for payload in seen.recounted_signals:
-        yield Violation(Kind.WRONG_SIGNAL, f"{payload} has been counted, and has also reached the next run")
+        yield Violation(Kind.LOST_SIGNAL, f"{payload} has only set a variable, and is not listed")
+    for payload in seen.redelivered_signals:
+        yield Violation(Kind.WRONG_SIGNAL, f"{payload} has reached a listener, and also the next run")
     # The code gets an error in place of a malformed signal.
     valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
     malformed = len(seen.consumed_signals) - len(valid)
-    flags = {it.id for it in case.program.statements() if it.form in VARIABLES}
-    received = {payload for _, payload in _received(expected, seen)}
-    received |= {payload for id, payload in seen.consumed_signals if id in flags}
+    forms = {it.id: it.form for it in case.program.statements()}
+    received = {payload for _, payload in _received(expected, seen)} | set(seen.listed_signals)
+    received |= {payload for id, payload in valid if forms[id] in LAST_LISTENERS and forms[id] is not Form.STALL}
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
     # The same holds for one of several concurrent tasks or scopes.
     statements = list(case.program.statements())
-    concurrent = {it.id for it in statements if it.form in LISTENERS}
-    concurrent |= {inner.id for it in statements if it.form in CONCURRENT_FORMS for inner in walk((it,))}
+    in_tasks = {inner.id for it in statements if it.form in CONCURRENT_FORMS for inner in walk((it,))}
+    concurrent = in_tasks | {it.id for it in statements if it.form in LISTENERS}
     received |= {payload for id, payload in valid if id in concurrent and payload in seen.open_items}
     received |= {payload for _, payload in valid if payload in seen.stranded_signals}
+    for id, payload in valid:
+        # A failure leaves the other tasks behind, and the end of their scope stops them.
+        if payload in seen.listed_signals and forms[id] not in LISTABLE_FORMS and id not in in_tasks:
+            yield Violation(Kind.NEEDLESS_ITEM, f"statement {id} ({forms[id]}) has handled {payload}")
     if seen.accepted_signals == seen.buffered_signals + len(received) + malformed:
         return
     lost = [(id, payload) for id, payload in valid if payload not in received]
     if not lost:
         yield Violation(Kind.LOST_SIGNAL, f"{seen.accepted_signals} accepted, {seen.buffered_signals} buffered")
-    forms = {it.id: it.form for it in case.program.statements()}
     for id, payload in lost:
         yield Violation(Kind.LOST_SIGNAL, f"statement {id} ({forms[id]}) consumed {payload}")

@@ -46,10 +46,13 @@ def test_step_follows_a_held_signal_only_after_its_release():
     assert read(*START, *taken(wait), *reversed(events), "StepCancelled main.block@1").open_items == []
 
 
-def test_flag_that_is_released_after_its_read_must_reach_the_next_run():
+def test_flag_that_is_released_after_its_read_must_be_listed():
     held = (*START, *taken("main.flag1@1"), "StepSucceeded main.flag_check1@1")
     assert read(*held, "WorkflowCreated run=2").forgotten_flags == []
     assert read(*held, "ResultReleased main.flag1@1", "WorkflowCreated run=2").forgotten_flags == [1000]
+    listing = 'StepSucceeded main.unhandled_signal@g1  output="main.flag1@1"'
+    seen = read(*held, "ResultReleased main.flag1@1", listing, "WorkflowCreated run=2")
+    assert (seen.forgotten_flags, seen.listed_signals) == ([], [1000])
 
 
 def test_flag_stays_consumed_behind_a_late_one_that_a_step_has_followed():
@@ -69,5 +72,5 @@ def test_tally_has_counted_only_the_signals_that_arrived_in_its_period():
         "ResultReleased main.tally_period1@1",
         "SignalReturned main.tally1@1 signal_seq=3",
     )
-    assert read(*START, end, *returned).recounted_signals == [1000]
-    assert read(START[0], end, START[2], *returned).recounted_signals == []
+    assert read(*START, end, *returned).redelivered_signals == [1000]
+    assert read(START[0], end, START[2], *returned).redelivered_signals == []

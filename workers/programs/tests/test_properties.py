@@ -98,6 +98,14 @@ def test_signal_reaches_the_code_or_stays_buffered():
     assert not kinds(code, replace(both, buffered_signals=1)), "a consumed signal may return to the buffer"
 
 
+def test_signal_is_listed_only_if_its_handler_may_be_unfinished():
+    seen = completed(1, accepted_signals=1, consumed_signals=[(1, 5000)])
+    listed = replace(seen, listed_signals=[5000])
+    stall, tally = (program(statement(form, 1)) for form in ("stall", "tally"))
+    assert (kinds(stall, seen), kinds(stall, listed)) == ({Kind.LOST_SIGNAL}, set())
+    assert (kinds(tally, seen), kinds(tally, listed)) == (set(), {Kind.NEEDLESS_ITEM})
+
+
 def test_open_item_is_a_loss_unless_concurrent_code_can_explain_it():
     def is_lost(form):
         code = program(statement("race", 1, [], [statement(form, 2, [statement("wait", 3)])]))

@@ -64,6 +64,14 @@ class Quote:
     due: datetime
 
 
+@dataclass
+class Cart:
+    amounts: list[int] = field(default_factory=list)
+
+    def deposit(self, amount: int) -> None:
+        self.amounts.append(amount)
+
+
 def _record(**effect: object) -> None:
     task = current_context()
     assert task
