@@ -16,7 +16,7 @@
 //! - `state/result_order.rs` and `command/release.rs`: the order in which the code gets signals and other results
 //! - `decide/function.rs`: the rules; `command/update_function.rs`: the worker's command
 
-use crate::event::working::Event;
+use crate::event::working::{Event, StepAdded};
 use crate::key::{self, Key};
 
 pub(crate) mod spec;
@@ -51,6 +51,13 @@ pub(crate) fn is_added(key: &str) -> bool {
 pub(crate) fn is_internal(step: &str) -> bool {
     let instance = key::last_segment(step).id.split_once('@').map_or("", |(_, instance)| instance);
     instance.starts_with(|first: char| first.is_ascii_lowercase() && first != 'k')
+}
+
+/// The wait whose signal the code has received, but may not have handled, if this step of an SDK reports one.
+pub(crate) fn unhandled_wait(added: &StepAdded) -> Option<Key> {
+    let is_report = name_of(&added.step) == "unhandled_signal" && is_internal(&added.step);
+    let input = added.input.as_ref().filter(|_| is_report)?;
+    serde_json::from_str::<String>(input.as_str()).ok().map(Key::from)
 }
 
 /// True for the events with which an entry can take back a result that the code has not seen.

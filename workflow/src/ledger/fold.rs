@@ -12,7 +12,7 @@ use crate::decide::facts::Facts;
 use crate::definition::extras::LoadedDefinition;
 use crate::event::working::{Event, Recorded, StepScheduled};
 use crate::event::{RedriveAction, ResultKind, Seq};
-use crate::function::is_activation;
+use crate::function::{is_activation, unhandled_wait};
 use crate::key::{self, COMPENSATE, Key};
 use crate::limit_cancel::is_by_limit;
 use crate::state::RowError;
@@ -86,6 +86,8 @@ pub struct LedgerFold {
     pub(super) undos: BTreeMap<Key, Undo>,
     pub(super) signals: BTreeMap<Seq, Signal>,
     pub(super) collected: CollectedSignals,
+    /// The waits whose signals an SDK has reported as unhandled.
+    pub(super) unhandled: HashMap<Key, Moment>,
     /// True if a function of the run awaits signals, under rules 3.
     pub(super) has_listening_function: bool,
     pub(super) scopes: Scopes,
@@ -217,6 +219,7 @@ impl LedgerFold {
             Event::SignalReturned(event) => {
                 self.signals.entry(event.signal_seq).and_modify(|signal| signal.receiver = None);
             }
+            Event::StepAdded(event) => self.unhandled.extend(unhandled_wait(event).map(|wait| (wait, self.last))),
             Event::HandlerStarted(event) => {
                 self.take_signal(key::signal_of_handler(&event.step), &event.step);
                 self.failure_handlers.extend(event.failure.as_ref().map(|_| event.step.clone()));

@@ -3,6 +3,7 @@
 use super::fold::{LedgerFold, Moment};
 use super::scopes::Stop;
 use super::{Item, ItemKind, Ledger, SignalRow, SignalState};
+use crate::event::Seq;
 use crate::key::{self, Key, ROOT};
 use crate::state::RunStatus;
 
@@ -11,6 +12,11 @@ pub(crate) const REDELIVERED: &str = "orbit:redelivered:";
 
 pub(super) fn is_redelivery(dedup_id: Option<&str>) -> bool {
     dedup_id.is_some_and(|id| id.starts_with(REDELIVERED))
+}
+
+fn unhandled_item(seq: Seq, name: &str, wait: &Key, since: Moment) -> Item {
+    let message = format!("The signal {name} reached {wait}, but the code may have ended without handling it");
+    Item { signal: Some(seq), ..Item::new(ItemKind::DroppedSignal, wait, since, message) }
 }
 
 impl LedgerFold {
@@ -22,7 +28,10 @@ impl LedgerFold {
             let is_collected = stop.is_some()
                 && signal.receiver.as_ref().is_some_and(|wait| self.collected.contains(wait, is_stopped));
             let stop = stop.filter(|_| !is_collected);
+            let report = signal.receiver.as_ref().and_then(|wait| self.unhandled.get_key_value(wait));
+            ledger.items.extend(report.map(|(wait, since)| unhandled_item(seq, &signal.name, wait, *since)));
             let state = match &signal.receiver {
+                _ if report.is_some() => SignalState::Dropped,
                 _ if is_collected => SignalState::Handled,
                 None if self.status == RunStatus::Continued => continue,
                 None => SignalState::Buffered,
@@ -32,6 +41,7 @@ impl LedgerFold {
                 Some(_) => SignalState::Taken,
             };
             match stop.zip(signal.receiver.as_ref()) {
+                _ if report.is_some() => {}
                 Some((Stop { seq: stop_seq, at_ms, is_final: true }, receiver)) => {
                     let message = format!("The signal {} was dropped after {receiver} took it", signal.name);
                     let since = Moment { seq: stop_seq, is_note: false, at_ms };

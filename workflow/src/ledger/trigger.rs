@@ -4,6 +4,7 @@ use super::signals::is_redelivery;
 use crate::decide::facts::Facts;
 use crate::event::working::Event;
 use crate::event::{CloseReason, ResultKind};
+use crate::function::unhandled_wait;
 use crate::key::{self, ROOT};
 use crate::limit_cancel::is_by_limit;
 
@@ -34,6 +35,7 @@ pub fn may_open_item(event: &Event, facts: &Facts<'_>) -> bool {
         Event::StepClosing(event) => {
             event.reason.is_bad() && (key::is_handler_path(&event.step) || has_signal(&event.step))
         }
+        Event::StepAdded(event) => unhandled_wait(event).is_some(),
         Event::SignalReceived(event) => is_redelivery(event.dedup_id.as_deref()),
         _ => false,
     }

@@ -205,6 +205,7 @@ impl RunState {
         let taken = self.tables.taken_signals.get(step);
         let was_buffered = taken.zip(self.unit(step)).is_some_and(|(taken, wait)| taken.seq < wait.since);
         let must_wait = was_buffered
+            || taken.is_some() && self.has_result_since_start(function, step)
             || self.tables.holds_results(self, function)
             || is_deferred && self.tables.taken_signals.under(key::parent(step)).next().is_some();
         if !must_wait || self.is_parked_without_news(function) {
@@ -215,6 +216,11 @@ impl RunState {
         self.tables.held_results.insert(step.clone(), row);
         self.tables.release_queue.insert(queue_key(function, position, seq), step.clone());
         true
+    }
+
+    /// The code may be behind. In reaction to that result, it could begin a timer that was due before this signal.
+    fn has_result_since_start(&self, function: &str, wait: &str) -> bool {
+        self.tables.functions.get(function).zip(self.unit(wait)).is_some_and(|(row, wait)| row.last_result > wait.since)
     }
 
     fn release(&mut self, step: &Key, seq: Seq) {

@@ -3,7 +3,7 @@
 use super::*;
 use crate::command::release::ReleaseNext;
 use crate::command::{Pause, Resume, TimerDue};
-use crate::ledger::LedgerFold;
+use crate::ledger::{LedgerFold, may_open_item};
 
 const VOTE: &str = r#"{"kind":"await","target":"go"}"#;
 const CLOSE: &str = r#"{"kind":"await","target":"close"}"#;
@@ -99,6 +99,15 @@ fn overdue_timer_precedes_a_later_signal_outside_a_race() {
     let deadline = &until(run.now_ms + 5);
     run.after_ms(6).signal("go", "1").request(&[("bid@1", VOTE), ("end@1", deadline)]).request(&[]);
     assert_eq!(run.received(), ["end@1", "bid@1"]);
+}
+
+#[test]
+fn timer_that_a_signal_has_moved_precedes_a_later_signal_for_an_open_wait() {
+    let mut run = with_two_signals();
+    let deadline = &until(run.now_ms + 5);
+    run.request(&[("move@1", VOTE), ("decide@1", CLOSE)]).signal("go", "1").after_ms(6).signal("close", "2");
+    run.request(&[("end@1", deadline)]).request(&[]);
+    assert_eq!(run.received(), ["move@1", "end@1", "decide@1"]);
 }
 
 #[test]
@@ -202,6 +211,21 @@ fn each_signal_that_a_completed_function_has_not_seen_is_an_open_item() {
     let seen = run.run.state().newest_cursor("main");
     run.signal("go", "2").signal("go", "3").update_after(seen, FunctionEntry::Return("main".into(), json("1")));
     assert_eq!(LedgerFold::of(&run.history).finish(&[], None, &|_| false).open_items().count(), 2);
+}
+
+#[test]
+fn signal_that_an_sdk_reports_as_unhandled_is_an_open_item() {
+    // The last two are steps of the user.
+    for (instance, items) in [("g0", 1), ("1", 0), ("k0", 0)] {
+        let mut run = activated();
+        run.request(&[("vote@1", VOTE)]).signal("go", "1");
+        run.update(adding(&format!("main.unhandled_signal@{instance}"), r#"{"kind":"value"}"#, r#""main.vote@1""#));
+        run.update(adding("main.next@1", r#"{"kind":"continue_as_new"}"#, "{}"));
+        let is_marked = run.history.iter().any(|it| may_open_item(&it.event, &run.run.facts(0)));
+        let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
+        assert_eq!((ledger.open_items().count(), is_marked), (items, items > 0), "{instance}");
+        assert_eq!(run.buffer(), [""; 0]);
+    }
 }
 
 #[test]

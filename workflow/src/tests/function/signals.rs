@@ -1,6 +1,7 @@
 //! Signals that had no effect go back to the buffer.
 
 use super::*;
+use crate::command::release::ReleaseNext;
 use crate::command::update_function::EntryDetails;
 use crate::event::Seq;
 use crate::ledger::LedgerFold;
@@ -20,6 +21,11 @@ impl TestRun {
         self.update_after(0, adding(step, WAIT, "null"))
     }
 
+    fn release(&mut self) -> &mut Self {
+        self.handle(ReleaseNext { token: &self.token() });
+        self
+    }
+
     pub(super) fn buffer(&self) -> Vec<&str> {
         self.run.state().signals.iter().map(|(_, signal)| signal.payload.as_str()).collect()
     }
@@ -35,7 +41,7 @@ fn loser_of_a_race_returns_the_signals_after_its_last_action() {
     run.add("main.r@1", r#"{"kind":"race"}"#).add("main.r@1.a@1", SCOPE).add("main.r@1.b@1", SCOPE);
     run.wait("main.r@1.a@1.w@1").signal("go", "1").add("main.r@1.a@1.pay@1", TASK).succeed("main.r@1.a@1.pay@1", "0");
     run.wait("main.r@1.a@1.w@2").wait("main.r@1.a@1.w@3").wait("main.r@1.b@1.w@1");
-    run.signal("go", "2").signal("go", "3").signal("go", "4").signal("go", "5");
+    run.signal("go", "2").signal("go", "3").signal("go", "4").signal("go", "5").release().release();
     assert_eq!(run.returns("main.r@1.b@1", "4").buffer(), ["2", "3", "5"]);
     run.wait("main.next@1");
     assert_eq!(run.run.state().unit("main.next@1").unwrap().output, Some(json("2")));
@@ -91,7 +97,7 @@ fn end_of_a_function_returns_unseen_signals_past_its_open_waits() {
 fn wait_of_an_older_worker_keeps_its_signal() {
     let mut run = activated();
     run.add("main.a@1", SCOPE).add("main.a@1.w@1", WAIT).add("main.w@1", WAIT).signal("go", "1").signal("go", "2");
-    run.update_after(0, FunctionEntry::Cancel("main.a@1".into()));
+    run.release().update_after(0, FunctionEntry::Cancel("main.a@1".into()));
     run.update_after(0, FunctionEntry::Cancel("main.w@1".into()));
     assert_eq!(run.buffer(), [""; 0]);
 }
