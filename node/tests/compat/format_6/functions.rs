@@ -122,6 +122,7 @@ async fn write_returned_signal(node: &Node) -> Value {
     send_signals(node, "f6-auction", &[1, 2]).await;
 
     let mut code = Activation::take(node, "auction()").await;
+    assert_eq!(code.update(&[]).await, json!([["main.bid@2", 2]]));
     code.update(&[revoke("main.bid@1")]).await;
     let journal = code.restart().await;
     assert_eq!(journal["main.bid@2"]["is_revocable"], true, "{journal}");
