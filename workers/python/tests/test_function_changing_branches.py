@@ -8,6 +8,7 @@ from functools import partial
 
 import pytest
 from function_support import event
+from orbit_sdk import api
 from orbit_sdk._functions.outer_writes import may_write_outside
 from test_function_signals import A, B
 
@@ -122,3 +123,23 @@ async def test_losing_branch_returns_its_signal_unless_it_has_deposited_it(app, 
         await execution.signal("b", 0)
         await execution.signal("a", 0)
         assert await execution.result() == totals
+
+
+async def test_signal_is_listed_if_its_losing_branch_only_may_have_stored_it(app):
+    async def code(_, ctx):
+        async def fill():
+            text = str(await ctx.wait_for_signal("add", A))
+            log.info("%s for %s", text.zfill(5), cart)
+            await ctx.sleep("cooling_off", "1d")
+
+        cart = Cart()
+        await ctx.race("period", ctx.scope("fill", fill), ctx.wait_for_signal("end", B))
+
+    async with app.serve(code, A, B):
+        execution = await app.start()
+        await execution.signal("a", 100)
+        await event(execution, "StepAdded", "main.period@1.fill@1.cooling_off@1")
+        await execution.signal("b", 0)
+        await execution.result()
+    effects = await app.client.stub.GetEffects(api.GetEffectsRequest(execution_id=execution.id))
+    assert len(effects.ledgers[0].open_items) == 1

@@ -12,7 +12,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from .captured import Snapshot
-from .outer_writes import may_write_outside
+from .outer_writes import may_write_outside, plainly_writes_outside
 
 if TYPE_CHECKING:
     from .listeners import Handling
@@ -75,6 +75,11 @@ class Scope:
     def may_collect(self) -> bool:
         """True for a block whose body may change an outer variable."""
         return may_write_outside(self.body)
+
+    @cached_property
+    def collects(self) -> bool:
+        """True if it plainly does. Only then does a signal that it keeps count as handled, and is no open item."""
+        return plainly_writes_outside(self.body)
 
     def chain(self) -> Iterator["Scope"]:
         """This scope, and those around it."""

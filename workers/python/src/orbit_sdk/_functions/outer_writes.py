@@ -34,6 +34,13 @@ def may_write_outside(body: object) -> bool:
     return search.may_write
 
 
+def plainly_writes_outside(body: object) -> bool:
+    """Unlike `may_write_outside`, it is false if the only doubt is the method of an unknown object."""
+    search = _Search()
+    search.visit(body)
+    return search.plainly_writes
+
+
 def may_write_when_resumed(coroutine: Any) -> bool:
     """The same for a suspended coroutine, and those that it awaits."""
     search = _Search()
@@ -70,6 +77,10 @@ class _Search:
         # The methods that it calls on unknown objects.
         self._methods: set[str] = set()
         self._helpers: set[tuple[int, int]] = set()
+
+    @property
+    def plainly_writes(self) -> bool:
+        return self._writes or (self._stores and bool(self._state))
 
     @property
     def may_write(self) -> bool:

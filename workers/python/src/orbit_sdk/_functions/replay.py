@@ -370,7 +370,7 @@ class Replay:
             self.fail(message, "FUNCTION_DIVERGED")
         elif request.kind != "iteration" and not self.is_void(request.scope):
             self._note_step(request)
-            if request.kind == "await" and any(it.may_collect for it in request.scope.chain()):
+            if request.kind == "await" and any(it.collects for it in request.scope.chain()):
                 request.spec["excerpt"] = COLLECTED
             if self.build_id and self._is_sample_enough():
                 request.spec["build_id"] = self.build_id
