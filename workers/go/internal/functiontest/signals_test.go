@@ -278,29 +278,6 @@ func TestASignalDuringTheFailureOfAnotherBranchReachesTheNextWait(t *testing.T) 
 	r.wantResult(7)
 }
 
-func TestASignalThatOnlySetAFlagReachesTheNextRun(t *testing.T) {
-	r := newFixture(t).launch(func(f *flow, _ int) (int, error) {
-		if f.Run() > 1 {
-			return orbit.Wait(f, "carried", note, orbit.Timeout(time.Millisecond)).Get()
-		}
-		isStopped := false
-		orbit.Go(f, func(f *flow) (int, error) {
-			orbit.Wait(f, "stop", note).Get()
-			isStopped = true
-			return 0, nil
-		})
-		if f.Sleep("check", 0).Get(); isStopped {
-			return 0, nil
-		}
-		orbit.Wait(f, "period", proceed).Get()
-		return 0, f.ContinueAsNew(2)
-	})
-	r.await("StepAdded", "period")
-	r.send("note", 7)
-	r.send("proceed", 1)
-	r.wantResult(7)
-}
-
 // collect stores signals in a variable until the signal proceed, and then adds the next one.
 func collect(onSignal func()) code {
 	return func(f *flow, _ int) (total int, _ error) {

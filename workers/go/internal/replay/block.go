@@ -38,12 +38,13 @@ func (r *Replay) enterOperation(co *coroutine, f *Future) {
 func (r *Replay) enterBlock(step *Step, code Code) {
 	r.openBlock(step)
 	step.block.main = r.spawn(step, nil, code)
+	step.lastMain = step.block.main
 }
 
 // iterate begins an iteration. The engine adds those by itself.
 func (r *Replay) iterate(repeat *Step, op *Operation, number int, state []byte) {
 	step := newStep(fmt.Sprintf("%s#%d", repeat.key, number), repeat.spec, repeat)
-	step.owner, step.handling = repeat.owner, repeat.handling
+	step.owner, step.handling, step.receipts = repeat.owner, repeat.handling, repeat.receipts
 	step.onResult = func(result *Record) {
 		var iteration Iteration
 		if result.Error == nil && json.Unmarshal(result.Payload, &iteration) == nil && !iteration.Done {
@@ -56,6 +57,7 @@ func (r *Replay) iterate(repeat *Step, op *Operation, number int, state []byte) 
 	if r.mayEnter(step) {
 		r.enterBlock(step, func() Outcome { return op.Iterate(state, number) })
 		step.block.main.parent = repeat.owner
+		repeat.lastMain = step.lastMain
 	}
 }
 
@@ -168,13 +170,14 @@ func (r *Replay) finishBlock(step *Step) {
 	case outcome.Continues:
 		r.continueAsNew(data)
 	default:
+		r.listUnhandled(step, nil)
 		r.end(step, Entry{Action: "return", Payload: data})
 	}
 }
 
 func (r *Replay) continueAsNew(input []byte) {
-	r.passSignalsOn(input)
-	r.returnUnread(r.root)
+	r.returnUnread(r.root) // What goes back is not listed.
+	r.listUnhandled(r.root, r.ignoredWaits(input))
 	spec := Spec{Kind: ContinueAsNew, Digest: Digest(input), Source: r.continuation}
 	step := newStep(r.Path+".continue_as_new@1", spec, r.root)
 	if r.journal.take(step.key) == nil {

@@ -45,6 +45,8 @@ type coroutine struct {
 	unstarted     []*Future
 	newestStarted *Future
 	handling      *handling
+	// receipts has the signals whose handling it has not finished. It may share the slice.
+	receipts []*receipt
 	// received counts its signals.
 	received int64
 	// hasActed, signals and taken describe it and the coroutines that it has started.
@@ -58,9 +60,9 @@ func (r *Replay) spawn(block *Step, future *Future, code Code) *coroutine {
 		replay: r, id: lastCoroutineID.Add(1), code: code, block: block, parent: r.current, future: future,
 	}
 	if r.current != nil {
-		co.handling = r.current.handling
+		co.handling, co.receipts = r.current.handling, r.current.receipts
 	} else {
-		co.handling = block.handling
+		co.handling, co.receipts = block.handling, block.receipts
 	}
 	block.block.coroutines.add(co)
 	r.wake(co)

@@ -32,7 +32,8 @@ func mismatch(step *Step, recorded *Spec) string {
 func (r *Replay) omission() string {
 	missing, instead := r.journal.firstMissing(), ""
 	for _, it := range r.outbox.withheld {
-		if late := it.step.lateRoot; it.entry.Action == "add" && (late == nil || late.result == nil) {
+		late := it.step.lateRoot
+		if it.entry.Action == "add" && !isOwn(it.step.key) && (late == nil || late.result == nil) {
 			instead = fmt.Sprintf(", but the new step %s", it.step)
 			break
 		}

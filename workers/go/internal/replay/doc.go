@@ -16,7 +16,8 @@
 //	block.go, race.go       scopes, loops and races
 //	ending.go, unhandled.go the end of a block, and work that the code leaves behind
 //	signals.go              signals that go back to the buffer
-//	carry_over.go           signals that pass to the next run
+//	unfinished.go           signals whose handling the end of a block stops
+//	ignored.go              signals that leave no trace in the next run
 //	inserted.go             the place of a late step's result
 //	late.go, past.go        trials for late steps and for finished blocks
 //	moves.go, divergence.go effects that may have moved, and the messages for changed code

@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"encoding/json"
 	"math"
 	"slices"
 	"time"
@@ -96,6 +97,7 @@ func (r *Replay) onRead(co *coroutine, f *Future) {
 	if !r.definition.HasSignals || f.hasFailed() && f.Kind() != Await {
 		return
 	}
+	co.receive(f)
 	if f.co != nil {
 		if f.co.handling != nil && f.co.handling.listener.descendsFrom(f.co) {
 			co.handling = &handling{listener: co}
@@ -117,7 +119,7 @@ func (r *Replay) onRead(co *coroutine, f *Future) {
 	if step.isRevocable() {
 		co.taken = append(co.taken[:min(len(co.taken), 1)], step) // Only a single one can go back.
 		step.isReadByMain = co == r.root.block.main
-		r.carryOver.onRead(r, step)
+		r.ignored.onRead(r, step)
 	}
 }
 
@@ -133,7 +135,25 @@ func (r *Replay) isEnding(step *Step) bool {
 // withholds is true if the code must not get this result.
 func (r *Replay) withholds(step *Step, result *Record) bool {
 	isUnrecorded := step.isPast && step.isNew && step.lateRoot != step
-	return r.journal.returned[step.key] || (result.IsRevocable || isUnrecorded) && r.isEnding(step)
+	return r.journal.returned[step.key] || r.isEnding(step) && (step.bringsSignal(result) || isUnrecorded)
+}
+
+// bringsSignal is true if a result has a signal that no code has received. The code inside a scope has got its own.
+func (s *Step) bringsSignal(result *Record) bool {
+	if result == nil || !result.IsRevocable || s.future == nil {
+		return false
+	}
+	f, payload := s.future, result.Payload
+	for f.Kind() == Race {
+		var output raceOutput
+		_ = json.Unmarshal(payload, &output)
+		winner := f.branchNamed(output.Winner)
+		if winner < 0 {
+			return true
+		}
+		f, payload = f.op.Branches[winner], output.Value
+	}
+	return !f.Kind().isBlock()
 }
 
 // endIdleBlocks ends the innermost block whose listeners are idle, and reports whether there was one.
@@ -167,7 +187,7 @@ func (r *Replay) isBehind(block *Step) bool {
 
 func (r *Replay) isBusy(step, ending *Step) bool {
 	switch {
-	case isOwn(step.key), step.spec.Kind == Await, step.isRevocable(), step.isTimeLimit(), step.isCancelled:
+	case isOwn(step.key), step.spec.Kind == Await, step.bringsSignal(step.result), step.isTimeLimit(), step.isCancelled:
 		return false
 	case step.future != nil && step.future.isGivenUp():
 		return false

@@ -178,9 +178,15 @@ func (co *coroutine) await(source string, futures []*Future, isReady func() bool
 			co.resumeLoser(f)
 		}
 	}
-	if isReady() {
-		return
+	if !isReady() {
+		co.suspend(source, futures, isReady)
 	}
+	if len(co.receipts) > 0 {
+		co.finishHandling(signalsOf(futures))
+	}
+}
+
+func (co *coroutine) suspend(source string, futures []*Future, isReady func() bool) {
 	co.awaited = futures
 	for _, f := range futures {
 		f.waiters = append(f.waiters, co)

@@ -14,7 +14,7 @@ var errInputPanics = errors.New("the func for its input panics")
 // nextInput finds an input of ContinueAsNew that was copied before a listener had finished. Go cannot inspect the
 // variables of a listener, so a trial holds the function's own code back until the listeners are idle.
 type nextInput struct {
-	// seq is the position in the carry-over's records at which the code has continued as new.
+	// seq is the position in the records of ignoredSignals at which the code has continued as new.
 	seq uint64
 	// early is the JSON of a pointer or map at that moment.
 	early []byte
@@ -23,7 +23,7 @@ type nextInput struct {
 }
 
 func (r *Replay) noteNextInput(input any) {
-	r.nextInput.seq = r.carryOver.bytes
+	r.nextInput.seq = r.ignored.bytes
 	kind := reflect.ValueOf(input).Kind()
 	if r.definition.HasSignals && (kind == reflect.Pointer || kind == reflect.Map) {
 		r.nextInput.early, _ = r.definition.Encode(input) // finishBlock reports the error.
@@ -50,7 +50,7 @@ func isInputFunc(input any) bool {
 
 // isStale is true if the code has another input when its listeners finish first.
 func (r *Replay) isStale(input any, data []byte) bool {
-	c, next := &r.carryOver, r.nextInput
+	c, next := &r.ignored, r.nextInput
 	hasWaited := c.records != nil && c.bytes > next.seq
 	isShared := next.early != nil && !bytes.Equal(next.early, data)
 	if r.isTrial || !hasWaited || isShared || isInputFunc(input) {
@@ -71,11 +71,12 @@ func (r *Replay) isStale(input any, data []byte) bool {
 	trial.wake(trial.root.block.main)
 	trial.runCoroutines()
 	trial.endIdleBlocks()
-	later := trial.carryOver.nextInput
-	return later != nil && !bytes.Equal(later, data)
+	later := trial.ignored.nextInput
+	// A trial enters no block, so it can also differ by what those have changed.
+	return later != nil && !bytes.Equal(later, data) && !bytes.Equal(later, r.trialInput(nil, nil, 0))
 }
 
 func (r *Replay) holdsBack(co *coroutine) bool {
 	seq := r.nextInput.holdSeq
-	return seq > 0 && r.carryOver.lastSeq >= seq && !co.isKilled && co == r.root.block.main
+	return seq > 0 && r.ignored.lastSeq >= seq && !co.isKilled && co == r.root.block.main
 }

@@ -37,17 +37,25 @@ func (r *Replay) enterRace(co *coroutine, f *Future) {
 	}
 }
 
+type raceOutput struct {
+	Winner string
+	Value  json.RawMessage
+}
+
+// branchNamed returns the index of the branch with this recorded name, or -1.
+func (f *Future) branchNamed(name string) int {
+	index := slices.IndexFunc(f.op.Branches, func(it *Future) bool { return it.op.Name == name })
+	if index < 0 && name != "" {
+		index = slices.IndexFunc(f.op.Branches, func(it *Future) bool { return it.op.Was == name })
+	}
+	return index
+}
+
 // finishBranches gives each branch its part of the race's result, and sets the winner.
 func (f *Future) finishBranches(result *Result) {
-	var output struct {
-		Winner string
-		Value  json.RawMessage
-	}
+	var output raceOutput
 	_ = json.Unmarshal(result.Payload, &output) // Without a winner, the race has failed or was skipped.
-	result.Winner = slices.IndexFunc(f.op.Branches, func(it *Future) bool { return it.op.Name == output.Winner })
-	if result.Winner < 0 && output.Winner != "" {
-		result.Winner = slices.IndexFunc(f.op.Branches, func(it *Future) bool { return it.op.Was == output.Winner })
-	}
+	result.Winner = f.branchNamed(output.Winner)
 	if f.Kind() == Race && result.Error == nil && !result.IsSkipped && result.Winner < 0 {
 		f.replay.diverged("the branch " + output.Winner + " has won " + f.String() + ", but the code no longer has it")
 	}

@@ -92,7 +92,9 @@ type Replay struct {
 	unhandled     set[*Future]
 	racingLosers  set[*Future]
 	markers       map[string]*Step
-	carryOver     carryOver
+	ignored       ignoredSignals
+	// lastWaits has the newest wait that has taken a signal in each finished block of the journal.
+	lastWaits map[string]*Record
 	// continuation is the line at which the code has asked to continue as new.
 	continuation string
 	nextInput    nextInput
@@ -139,6 +141,7 @@ func (r *Replay) load() (inner []*Record) {
 	for _, record := range inner {
 		if record.Spec.Kind == Await {
 			r.noteWait(record.Step)
+			r.noteFinishedWait(record)
 		}
 	}
 	return inner
@@ -279,7 +282,7 @@ func (r *Replay) deliver(step *Step, result *Record, isInserted bool) {
 		r.blockTrial.onDelivery(step)
 	}
 	r.noteSignal(step, result)
-	r.carryOver.onDelivery(r, step, result)
+	r.ignored.onDelivery(r, step, result)
 	step.onResult(result)
 }
 

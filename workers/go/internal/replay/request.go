@@ -53,6 +53,7 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 	key, isFormer := r.identify(parent, op)
 	step := newStep(key, op.Spec, parent)
 	step.name, step.was, step.body, step.owner, step.handling = op.Name, op.Was, op.Body, co, co.handling
+	step.receipts = co.receipts
 	record := r.journal.take(key)
 	step.returnsSignal = record == nil || record.Spec.ReturnsSignal
 	if record != nil {
@@ -76,7 +77,7 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 	}
 	r.noteInserted(step, record)
 	r.noteRequest(step)
-	r.carryOver.onRequest(step)
+	r.ignored.onRequest(step)
 	r.track(step, record)
 	return step
 }

@@ -36,6 +36,9 @@ type Step struct {
 	signals  []string
 	// handling is the signal that has led to it.
 	handling *handling
+	receipts []*receipt
+	// lastMain is the code of a scope, or of the latest iteration of a repeat. It stays set when that has ended.
+	lastMain *coroutine
 	// causesEnd marks a wait whose signal the function's own coroutine has reacted to.
 	causesEnd, isReadByMain bool
 

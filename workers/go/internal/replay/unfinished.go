@@ -1,0 +1,178 @@
+package replay
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// The handling of a signal is unfinished until its code returns, or waits again for a signal that it has received
+// meanwhile. If the end of a block stops such code, the signal stays consumed, and the node lists it as an open item.
+
+// unhandledSignal is the name of the step that lists a signal. Its input is the key of the wait.
+const unhandledSignal = "unhandled_signal"
+
+// receipt is a signal that the code has received. A coroutine shares its receipts with those that it starts.
+type receipt struct {
+	wait, signal string
+	receiver     *coroutine
+	// isFollowed means that the receiver has waited for that signal again.
+	isFollowed bool
+}
+
+// noteFinishedWait indexes a wait by the blocks and branches around it, for a replay that does not enter them.
+func (r *Replay) noteFinishedWait(wait *Record) {
+	if wait.Seq == 0 || wait.Error != nil || r.journal.returned[wait.Step] {
+		return
+	}
+	if r.lastWaits == nil {
+		r.lastWaits = map[string]*Record{}
+	}
+	for key := wait.Step; key != r.Path && key != ""; key = ParentOf(key) {
+		for _, key := range []string{key, withoutInstance(key)} {
+			if last := r.lastWaits[key]; last == nil || last.Seq < wait.Seq {
+				r.lastWaits[key] = wait
+			}
+		}
+	}
+}
+
+// receipts returns the signals that the result of a future brings to its reader.
+func (f *Future) receipts() []*receipt {
+	isRace := f.Kind() == Race && f.result.Winner >= 0
+	switch {
+	case f.hasFailed() || f.result.IsSkipped:
+		return nil
+	case f.co != nil:
+		return f.co.ownReceipts()
+	case f.Kind() == Await:
+		return []*receipt{{wait: f.step.key, signal: f.step.spec.Target}}
+	case f.step.lastMain != nil:
+		return f.step.lastMain.ownReceipts()
+	case isRace && f.op.Branches[f.result.Winner].step != nil:
+		return f.op.Branches[f.result.Winner].receipts()
+	}
+	key := f.step.key
+	if isRace {
+		key += "." + f.op.Branches[f.result.Winner].op.Name
+	}
+	if wait := f.replay.lastWaits[key]; wait != nil {
+		return []*receipt{{wait: wait.Step, signal: wait.Spec.Target}}
+	}
+	return nil
+}
+
+func (co *coroutine) ownReceipts() []*receipt {
+	return slices.DeleteFunc(slices.Clone(co.receipts), func(it *receipt) bool { return it.receiver != co })
+}
+
+func (co *coroutine) receive(f *Future) {
+	received := f.receipts()
+	for _, it := range received {
+		co.finishHandling([]string{it.signal})
+	}
+	for _, it := range received {
+		it.receiver = co
+		co.receipts = append(slices.Clip(co.receipts), it)
+	}
+}
+
+// finishHandling drops the receipts of a coroutine that is back at the wait for one of them.
+func (co *coroutine) finishHandling(awaited []string) {
+	for _, it := range co.receipts {
+		if slices.Contains(awaited, it.signal) {
+			it.isFollowed = it.isFollowed || it.receiver == co
+			co.receipts = nil
+		}
+	}
+}
+
+// signalsOf returns the names of the signals for which unread futures have waited.
+func signalsOf(futures []*Future) (names []string) {
+	for _, f := range futures {
+		var signals []string
+		switch {
+		case f.isRead:
+		case f.co != nil:
+			signals = f.co.signals
+		case f.Kind() == Await:
+			names = append(names, f.op.Spec.Target)
+		case f.Kind() == Race:
+			names = append(names, signalsOf(f.op.Branches)...)
+		case f.step != nil:
+			signals = f.step.signals
+		}
+		for _, signal := range signals {
+			name, _, _ := strings.Cut(signal, " ")
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// unfinishedIn returns the waits whose signals the code inside a block still handles.
+func unfinishedIn(step, ending *Step) (waits []string) {
+	if step.block == nil || step.isOver() {
+		return nil
+	}
+	for _, co := range step.block.coroutines.sorted() {
+		awaited := signalsOf(co.awaited)
+		co.finishHandling(awaited)
+		for _, it := range co.receipts {
+			// What the ending code has started for its own signal is a background loop, unless it dispatches signals.
+			isLoop := it.receiver == ending.block.main && (!it.isFollowed || len(awaited) > 0)
+			if it.receiver.block.isInside(ending) && !isLoop && co.handles(it) {
+				waits = append(waits, it.wait)
+			}
+		}
+	}
+	for _, inner := range step.block.open.sorted() {
+		waits = append(waits, unfinishedIn(inner, ending)...)
+	}
+	return waits
+}
+
+// handles is false for code that the receiver has given up, or that only waits on its behalf.
+func (co *coroutine) handles(it *receipt) bool {
+	onlyWaits := co != it.receiver && !co.hasActed
+	for ; co != it.receiver && co.parent != nil; co = co.parent {
+		f := co.future
+		for block := co.block; f == nil; block = block.parent {
+			f = block.future
+		}
+		for f.race != nil {
+			f = f.race
+		}
+		if f.isLoser {
+			return false
+		}
+		onlyWaits = onlyWaits && slices.Contains(f.waiters, co.parent)
+	}
+	return !onlyWaits
+}
+
+// listUnhandled precedes the entry that returns from a block, or continues as new.
+func (r *Replay) listUnhandled(ending *Step, ignored []*Step) {
+	if r.isTrial || ending.isPast {
+		return
+	}
+	waits := map[string]bool{}
+	for _, wait := range unfinishedIn(ending, ending) {
+		waits[wait] = true
+	}
+	for _, wait := range ignored {
+		waits[wait.key] = true
+	}
+	for _, wait := range slices.Sorted(maps.Keys(waits)) {
+		input, _ := json.Marshal(wait) // A string cannot fail.
+		spec := Spec{Kind: Value, Digest: Digest(input), Source: "orbit-sdk"}
+		if r.unverified == nil {
+			spec.BuildID = r.options.BuildID
+		}
+		step := newStep(ending.key+"."+unhandledSignal+"@u"+Hash(wait), spec, ending)
+		if r.journal.own[step.key] == nil {
+			r.push(step, Entry{Action: "add", Step: step.key, Payload: input})
+		}
+	}
+}
