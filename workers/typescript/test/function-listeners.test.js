@@ -29,6 +29,16 @@ async function resume(t, code, step, signals, outcome = (execution) => execution
 }
 
 const later = (ctx, signal) => ctx.waitForSignal("later", signal, { timeout: "1s" });
+/** The waits whose signals the first run has listed as unhandled. */
+async function listed(execution) {
+  await execution.result();
+  const waits = [];
+  for await (const { type, step, input } of execution.history({ run: 1 })) {
+    if (type === "StepAdded" && step.includes(".unhandled_signal@")) waits.push(input);
+  }
+  return waits;
+}
+
 const ADD = [add, 5];
 const GO = [go, 0];
 
@@ -123,7 +133,7 @@ for (const starter of ["main", "listener"]) {
 }
 
 for (const carries of [false, true]) {
-  test(`a signal that only sets a variable reaches the next run once: ${carries}`, LIMIT, async (t) => {
+  test(`a signal that only sets a variable is listed, unless the next run gets that: ${carries}`, LIMIT, async (t) => {
     const code = async (ctx, _, earlier) => {
       if (ctx.run > 1) return [...earlier, await later(ctx, add)];
       const seen = [];
@@ -135,7 +145,8 @@ for (const carries of [false, true]) {
       await ctx.waitForSignal("stop", go);
       return ctx.continueAsNew(carries ? seen : []);
     };
-    assert.deepEqual((await resume(t, code, "main.stop@1", [ADD, GO, [add, 6]])).result, carries ? [5, 6] : [5]);
+    const { result, execution } = await resume(t, code, "main.stop@1", [ADD, GO, [add, 6]]);
+    assert.deepEqual([result, await listed(execution)], carries ? [[5, 6], []] : [[6], ["main.add@1"]]);
   });
 }
 
@@ -155,7 +166,7 @@ function latch() {
 
 for (const signals of ["a5 g7", "g5 a7", "a5 g1", "g5 a1", "a1 g7", "a5 a1"]) {
   for (const end of ["timer", "signal"]) {
-    test(`an overwritten signal does not reach the next run: ${signals}, ${end}`, LIMIT, async (t) => {
+    test(`an overwritten signal is neither repeated nor listed: ${signals}, ${end}`, LIMIT, async (t) => {
       const code = async (ctx, bank, earlier) => {
         const amounts = [ctx.run === 1 ? 1 : earlier];
         const changed = latch();
@@ -168,13 +179,14 @@ for (const signals of ["a5 g7", "g5 a7", "a5 g1", "g5 a1", "a1 g7", "a5 a1"]) {
         return ctx.continueAsNew(amounts.at(-1));
       };
       const sent = signals.split(" ").map(([name, amount]) => [name === "a" ? add : go, Number(amount)]);
-      assert.deepEqual((await resume(t, code, "main.close@1", [...sent, CLOSE])).result, [sent[1][1]]);
+      const { result, execution } = await resume(t, code, "main.close@1", [...sent, CLOSE]);
+      assert.deepEqual([result, await listed(execution)], [[sent[1][1]], []]);
     });
   }
 }
 
 for (const isAlarming of [(beats) => beats.length === 0, (beats) => beats.length > 3]) {
-  test(`a signal that the code has counted does not reach the next run: ${isAlarming}`, LIMIT, async (t) => {
+  test(`a signal that the code has counted is neither repeated nor listed: ${isAlarming}`, LIMIT, async (t) => {
     const code = async (ctx, bank) => {
       const beats = [];
       void on(ctx, add, (beat) => beats.push(beat));
@@ -184,11 +196,12 @@ for (const isAlarming of [(beats) => beats.length === 0, (beats) => beats.length
       if (isAlarming(beats)) await ctx.step("alarm", bank.charge, 1);
       return ctx.continueAsNew(null);
     };
-    assert.deepEqual((await resume(t, code, "main.close@1", [ADD, ADD, ADD, CLOSE])).result, []);
+    const { result, execution } = await resume(t, code, "main.close@1", [ADD, ADD, ADD, CLOSE]);
+    assert.deepEqual([result, await listed(execution)], [[], []]);
   });
 }
 
-test("a signal that a closure has missed reaches the next run", LIMIT, async (t) => {
+test("a signal that a closure has missed is listed", LIMIT, async (t) => {
   const code = async (ctx) => {
     const items = [];
     void on(ctx, add, (item) => items.push(item));
@@ -197,18 +210,19 @@ test("a signal that a closure has missed reaches the next run", LIMIT, async (t)
     await ctx.step("flush", async () => void (await node.client.execution(ctx.executionId).signal("add", 1)));
     return ctx.continueAsNew(null);
   };
-  assert.deepEqual((await resume(t, code, "main.close@1", [CLOSE])).result, [1]);
+  const { result, execution } = await resume(t, code, "main.close@1", [CLOSE]);
+  assert.deepEqual([result, await listed(execution)], [[], ["main.on_add@1"]]);
 });
 
-test("a signal that waits for the lock of a poll reaches the next run", LIMIT, async (t) => {
+test("a signal that waits for the lock of a poll is listed", LIMIT, async (t) => {
   const code = async (ctx, bank) => {
-    if (ctx.run === 2) return later(ctx, add);
+    if (ctx.run === 2) return;
     const lock = ctx.sleep("pause", 1).then(() => ctx.call("check", unserved, 0));
     void on(ctx, add, (cents) => lock.then(() => transfer(ctx, bank, cents)));
     await ctx.waitForSignal("stop", go);
     return ctx.continueAsNew(null);
   };
-  assert.equal((await resume(t, code, "main.check@1", [ADD, GO])).result, 5);
+  assert.deepEqual((await resume(t, code, "main.check@1", [ADD, GO], listed)).result, ["main.on_add@1"]);
 });
 
 test("an end waits for a handler that is woken between its steps", LIMIT, async (t) => {
@@ -377,23 +391,26 @@ for (const form of ["wait", "helper"]) {
   for (const stop of ["race", "cancel"]) {
     test(`a loser in a stopped block keeps no signal: ${form}, ${stop}`, LIMIT, async (t) => {
       const code = async (ctx) => {
-        let wake;
-        const isReady = new Promise((resolve) => (wake = resolve));
+        const lose = losers[form];
         const branch = async () => {
-          await Promise.race([losers[form](ctx), ctx.now()]);
+          await Promise.race([lose(ctx), ctx.now()]);
           await ctx.waitForSignal("ready", go);
           await ctx.publish("state", "ready");
-          wake();
           await ctx.sleep("day", "1d");
         };
-        const block =
-          stop === "race" ? ctx.race("first", { branch, other: () => isReady }) : ctx.scope("first", branch);
-        if (stop === "cancel") await isReady.then(block.cancel);
+        const other = () => ctx.waitForSignal("close", close);
+        const block = stop === "race" ? ctx.race("first", { branch, other }) : ctx.scope("first", branch);
+        if (stop === "cancel") await other().then(block.cancel);
         await block.catch(() => {});
         return later(ctx, add);
       };
-      const ready = stop === "race" ? "main.first@1.branch@1.ready@1" : "main.first@1.ready@1";
-      assert.equal((await resume(t, code, ready, [ADD, GO])).result, 5);
+      const branch = stop === "race" ? "main.first@1.branch@1" : "main.first@1";
+      const finish = async (execution) => {
+        await eventOf(execution, "StepAdded", `${branch}.day@1`);
+        await execution.signal("close");
+        return execution.result();
+      };
+      assert.equal((await resume(t, code, `${branch}.ready@1`, [ADD, GO], finish)).result, 5);
     });
   }
 }

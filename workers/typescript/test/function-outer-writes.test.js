@@ -20,7 +20,7 @@ const { start } = sharedWorker(node, [], {
 test("a replay enters a block without steps that changes an outer variable", async () => {
   const execution = await start("stepless");
   assert.deepEqual(await execution.result(), [7]);
-  assert.equal((await eventOf(execution, "StepAdded", "main.add@1")).spec.build_id, undefined);
+  assert.match((await eventOf(execution, "StepAdded", "main.add@1")).spec.build_id, /^~/);
 });
 
 const stops = {

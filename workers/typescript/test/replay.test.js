@@ -7,7 +7,7 @@ import { stepId } from "../dist/src/functions/names.js";
 import { parentOf } from "../dist/src/functions/protocol.js";
 import { Replay } from "../dist/src/functions/replay.js";
 import { runTurn } from "../dist/src/functions/scheduler.js";
-import { writesOuterVariable } from "../dist/src/functions/source-text.js";
+import { branchMayStoreSignal, mayChangeOuterState, writesOuterVariable } from "../dist/src/functions/source-text.js";
 import { digestOf, hash } from "../dist/src/functions/spec.js";
 import { signalRef } from "../dist/src/index.js";
 import { deferred, logger } from "./support.js";
@@ -392,6 +392,30 @@ test("the text of a block shows whether it writes an outer variable", () => {
   ]) {
     assert.ok(!writesOuterVariable(source), source);
   }
+});
+
+test("a block or branch is harmless only if its text cannot change outer state", () => {
+  const verdicts = (source) => [mayChangeOuterState(source), branchMayStoreSignal(source, ["take"])];
+  for (const source of [
+    "async () => { cart?.deposit(await ctx.waitForSignal('w', add)) }",
+    "async () => { const x = await take(ctx); await (0, lib_1.store)(x) }",
+    "async () => { await take(ctx); bump() }",
+    "() => ctx.waitForSignal('w', add).then(store)",
+    "async () => { const own = carts[id]; own.total += await ctx.now() }",
+    "async () => { for (const it of carts) it.deposit(1) }",
+    "() => ctx.step('flush', send, box.drain())",
+    "async () => { cart.publish(await ctx.now()) }",
+  ]) {
+    assert.deepEqual(verdicts(source), [true, true], source);
+  }
+  for (const source of [
+    "async()=>{const x=await c.waitForSignal('w',add);c.log.info(x);console.log(x);return Number(x.trim())}",
+    "async fill() { const all = []; while (all.length < 3) all.push(await ctx.now()); return all.map(String) }",
+    "async () => { if (await ctx.step('get', () => db.read(id), id)) throw new Failure('GONE') }",
+  ]) {
+    assert.deepEqual(verdicts(source), [false, false], source);
+  }
+  assert.deepEqual(verdicts("async () => { await pause(ctx); return inbox.take(ctx) }"), [true, false]);
 });
 
 test("a schema may make functions, cycles and instances, which are not recorded", async () => {

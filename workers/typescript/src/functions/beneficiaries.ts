@@ -19,13 +19,17 @@ export class Work {
   ) {}
 
   get servesLoser(): boolean {
-    const found = new Set<Work>([this]);
-    for (const { isLosing, creator, users } of found) {
-      if (isLosing) return true;
-      if (creator) found.add(creator);
-      for (const user of users) found.add(user);
-    }
+    for (const { isLosing } of this.beneficiaries()) if (isLosing) return true;
     return false;
+  }
+
+  *beneficiaries(): Generator<Work> {
+    const found = new Set<Work>([this]);
+    for (const work of found) {
+      yield work;
+      if (work.creator) found.add(work.creator);
+      for (const user of work.users) found.add(user);
+    }
   }
 }
 
@@ -85,6 +89,10 @@ export function workOf(promise: object): Work {
 export function runningWork(): Work | undefined {
   while (!isInSdk && calls.at(-1)?.isInExecutor && !isCalledBy(Promise)) calls.pop();
   return calls.at(-1) ?? job;
+}
+
+export function isSdkRunning(): boolean {
+  return isInSdk;
 }
 
 /** Runs code of the SDK, whose promises belong to the running code. */

@@ -1,16 +1,16 @@
-// Passes a signal on to the next run, if a listener has only put it into a variable that the code then leaves behind.
+// Lists a signal as unhandled, if a listener has only put it into a variable that `continueAsNew` leaves behind.
 //
-// This concerns the signals that have arrived since the last step began. They go back to the buffer if trial replays
-// show that they only came too late:
+// It does not go back to the buffer: no trial can tell an unread cancel flag from a purchase that the listener has
+// declined. This concerns the signals that have arrived since the last step began. They are listed if trial replays
+// show that they may have come too late:
 //
 // - Without them, the code continues with the same input.
-// - It also does if they arrive after the other signals, as they will for the next run. So none has overwritten them.
+// - It also does if they arrive after the other signals. So none has overwritten them.
 // - It acts differently if they arrive earlier. Otherwise it may have read them, without a need to act.
 //
 // Such trials also find an input that the code has copied before a busy listener has changed it.
 import { attempt } from "../errors.js";
 import { stringify } from "../json.js";
-import { EFFECTS } from "./finished-blocks.js";
 import { BLOCKS, isOwnStep } from "./journal.js";
 import { taskOf } from "./listeners.js";
 import { SKIPPED } from "./outbox.js";
@@ -22,11 +22,7 @@ import type { Step } from "./step.js";
 const WAITS = ["await", "sleep", "sleep_until"];
 /** Bounds the copy of the journal. */
 const MAX_CHARS = 4 << 20;
-/** It exceeds `MAX_SIGNALS`, so that a trial can move those between two records. */
 const RECORD_CHARS = 400;
-/** A signal that never has an effect would pass from run to run, so their number needs a bound. */
-const MAX_SIGNALS = 100;
-const MAX_SHORTER_TRIALS = 8;
 
 /** In a trial, some signals are missing, or arrive just after the result with the `seq` `after`. */
 interface Variation {
@@ -56,6 +52,7 @@ export class CarryOver {
   readonly #records = new Map<string, StepRecord>();
   #chars = 0;
   #waits: Step[] = [];
+  readonly #unread: Step[] = [];
   /** The last step, if its body has no input. A trial cannot see what that reads. */
   #closure?: Step;
   #lastSeq = 0;
@@ -95,7 +92,7 @@ export class CarryOver {
     else this.#records.set(step.key, { ...result, spec, seq: this.#chars, isRevocable: false });
     // The result of a block may depend on the earlier signals.
     if (BLOCKS.includes(step.spec.kind)) this.#waits = [];
-    else if (result.isRevocable && step.listeners > 0) this.#waits.push(step);
+    else if (step.spec.kind === "await" && !result.error && step.listeners > 0) this.#waits.push(step);
   }
 
   onPlainInput(input: unknown, source: string): void {
@@ -103,12 +100,18 @@ export class CarryOver {
     this.#plain ??= { json: attempt(() => stringify(input)), source, cause: this.#last, hasWriter: false };
   }
 
-  /** Precedes the entry that continues as new. Returns false while trials decide which signals go back. */
+  /** Precedes the entry that continues as new. Returns false while trials decide which signals are unread. */
   isReady(input: string): boolean {
     this.nextInput = input;
     this.#search = this.#continue();
     this.#advance(false);
     return !this.trial;
+  }
+
+  /** Call it when the losers have given their signals back. */
+  listUnread(): void {
+    const { unhandled, root } = this.replay;
+    for (const wait of this.#unread) if (wait.hasResult) unhandled.list(root, wait.key);
   }
 
   /** Gives back the signal of a loser if, without it, the code requests the same steps up to now. */
@@ -140,13 +143,17 @@ export class CarryOver {
       );
     }
     const causes = replay.listeners.causesOfEnd(replay.root);
-    const taken = this.#waits.splice(0).filter(({ result }) => result?.isRevocable);
+    const taken = this.#waits.splice(0).filter(({ hasResult }) => hasResult);
     const waits = taken.filter(({ key }) => !causes.has(key));
     const heard = taken.filter((step) => !causes.has(step.key) || !(step.isRaced || taskOf(step)?.isMain));
     if (waits.length > 0 && this.#chars > MAX_CHARS) {
       replay.warn(`the run is too long to tell whether the signal of ${waits.at(-1)!.toString()} has had an effect`);
     } else if (waits.length > 0) {
-      for (const wait of yield* this.#findUnused(waits, heard)) replay.signals.takeBack(wait);
+      for (const signal of new Set(waits.map(({ spec }) => spec.target))) {
+        const newest = yield* newestWithoutEffect(waits.filter(({ spec }) => spec.target === signal));
+        if (newest.length === 0 || (yield* this.#isOverwritten(newest, heard))) continue;
+        if (yield* this.#isMissed(newest)) this.#unread.push(...newest);
+      }
     }
   }
 
@@ -177,32 +184,22 @@ export class CarryOver {
     const { omitted = [], moved = [], after = 0 } = next.value;
     const records = new Map(this.#records);
     for (const { key } of omitted) records.delete(key);
-    for (const [index, { key }] of moved.entries()) records.set(key, { ...records.get(key)!, seq: after + index + 1 });
-    this.#neededSeq = after + moved.length;
+    this.#neededSeq = after;
+    for (const [index, { key }] of moved.entries()) {
+      this.#neededSeq = after + 1 + index / moved.length;
+      records.set(key, { ...records.get(key)!, seq: this.#neededSeq });
+    }
     this.#omitted = omitted;
     this.trial = this.createTrial!([...this.replay.journal.ownSteps.values(), ...records.values()]);
   }
 
   /** `heard` has the waits of all listeners, including those that have led to the end. */
-  *#findUnused(candidates: Step[], heard: Step[]): Search<Step[]> {
-    const unused: Step[] = [];
-    for (const signal of new Set(candidates.map(({ spec }) => spec.target))) {
-      const all = candidates.filter(({ spec }) => spec.target === signal).slice(-MAX_SIGNALS);
-      const waits = yield* newestWithoutEffect(all, unused);
-      if (waits.length === 0 || (yield* this.#isOverwritten(waits, heard))) continue;
-      if (yield* this.#isMissed(waits)) unused.push(...waits);
-    }
-    return unused;
-  }
-
   *#isOverwritten(waits: Step[], heard: Step[]): Search<boolean> {
     const last = this.#seq(heard.findLast((it) => !waits.includes(it)));
     return last > this.#seq(waits[0]) && !(yield { moved: waits, after: Math.max(last, this.#seq(waits.at(-1))) });
   }
 
   *#isMissed(waits: Step[]): Search<boolean> {
-    // The listener may be waiting for the lock of a poll.
-    if (this.replay.open.some(({ key, spec }) => EFFECTS.includes(spec.kind) && !isOwnStep(key))) return true;
     return this.#seq(this.#closure) > this.#seq(waits[0]) || !(yield { moved: waits });
   }
 
@@ -218,13 +215,14 @@ function openSteps({ root }: Replay, omitted: Step[]): string {
   return JSON.stringify(steps.map(({ key, spec }) => `${key} ${spec.digest}`).sort());
 }
 
-/** Only the newest can go back, or their order would change. Two that undo each other have had an effect. */
-function* newestWithoutEffect(waits: Step[], unused: Step[]): Search<Step[]> {
-  let found: Step[] = [];
-  while (found.length < waits.length) {
-    const newest = found.length < MAX_SHORTER_TRIALS ? waits.slice(-found.length - 1) : waits;
-    if (!(yield { omitted: [...unused, ...newest] })) break;
-    found = newest;
+/** If the newest signal has had an effect, the older ones have been read or overwritten. */
+function* newestWithoutEffect(waits: Step[]): Search<Step[]> {
+  if (!(yield { omitted: waits.slice(-1) })) return [];
+  let [found, limit] = [1, waits.length];
+  while (found < limit) {
+    const count = Math.ceil((found + limit) / 2);
+    if (yield { omitted: waits.slice(-count) }) found = count;
+    else limit = count - 1;
   }
-  return found;
+  return waits.slice(-found);
 }

@@ -3,7 +3,7 @@ import { differingField, specOf } from "./journal.js";
 import { parentOf, type StepRecord } from "./protocol.js";
 import type { RecordedEffect } from "./finished-blocks.js";
 import { sourceLine } from "./source-line.js";
-import type { Spec } from "./spec.js";
+import { matchesWithoutNulls, type Spec } from "./spec.js";
 import type { Step } from "./step.js";
 
 const IF_MOVED = "If it has moved, let the old code finish this run.";
@@ -84,4 +84,10 @@ export function lostSignal(wait: Step, retired: string): string {
     `the retired step ${retired} may consume, or have consumed, the signal for the new step ${wait.toString()}. ` +
     'Declare a replacement with "was" instead of "retired". Give a wait for a further signal its own name as "was".'
   );
+}
+
+/** Published values and attributes have no effect, and a property that is null says no more than an absent one. */
+export function isHarmlessChange({ kind }: Spec, input: string | undefined, recorded: Spec): boolean {
+  if (kind === "publish" || kind === "attributes") return true;
+  return !!input?.includes("null") && matchesWithoutNulls(input, recorded.digest);
 }

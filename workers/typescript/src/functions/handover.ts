@@ -4,6 +4,7 @@
 // has the activation dispatched again, which gives the other workers their turns.
 import { specOf } from "./journal.js";
 import type { ActivationTask, StepRecord } from "./protocol.js";
+import { UNSAMPLED } from "./spec.js";
 
 /** The pause before each new dispatch, in which other workers can offer a slot. */
 export const HANDOVER_DELAY_MS = 200;
@@ -13,7 +14,7 @@ const ATTEMPTS = 3;
 const MAX_REMEMBERED = 10_000;
 
 export function hasOtherBuilds(records: readonly StepRecord[], buildId: string | undefined): boolean {
-  return records.some((record) => specOf(record).build_id !== buildId);
+  return records.some((record) => specOf(record).build_id?.replace(UNSAMPLED, "") !== buildId);
 }
 
 export class Handovers {

@@ -4,7 +4,9 @@
 // open, the block is ending: its code goes on, but gets no further signal. Code still handles its signal after it has
 // waited for a lock or another promise, whatever has released it. A poll that only gets a lock from a handler does not
 // take over that signal.
+import { parse } from "../json.js";
 import { scope } from "../scope.js";
+import type { Work } from "./beneficiaries.js";
 import { blocksAround, namePath } from "./finished-blocks.js";
 import { BLOCKS, isOwnStep, nameOf, specOf } from "./journal.js";
 import { isAbandoned } from "./losers.js";
@@ -12,6 +14,7 @@ import { resumedOrigin, runningStrand, type Strand } from "./promise-graph.js";
 import { iterationOf, type StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import type { Step } from "./step.js";
+import type { Suspension } from "./unhandled-signals.js";
 
 const SLEEPS = ["sleep", "sleep_until"];
 // Beyond one of these, the code after a signal counts as an endless poll, which would hold the end for ever.
@@ -23,6 +26,10 @@ const STEPS_PER_SIGNAL = 100;
 
 /** The work that one signal has led to. */
 export class Handling {
+  /** The positions at which its code has nothing left to do, because that is where a signal has woken it. */
+  readonly idlePlaces = new Set<string>();
+  /** The handling of the next signal that a wait of this name has received. */
+  next?: Handling;
   #excess = 0;
   #steps = 0;
   readonly #sleeps = new Map<string, number>();
@@ -38,7 +45,20 @@ export class Handling {
     readonly previous: Cause | undefined,
     /** The beginning of the JavaScript function that has waited. */
     readonly place: string | undefined,
+    /** The promise of the wait. */
+    readonly work: Work | undefined,
+    /** The keys of the waits that have taken its signals. They differ from `wait` if that is a block. */
+    readonly takers: string[],
   ) {}
+
+  /** Call it when a result of this handling resumes code. */
+  onWake({ place, turn, cause }: Suspension): void {
+    if (turn >= this.turn || (cause?.isOfListener && !this.follows(cause))) return;
+    this.idlePlaces.add(place);
+    // A consumer that this signal has woken in the middle of an item goes back to its queue.
+    if (!cause || cause.isOfListener || cause.handling.idlePlaces.has(place)) return;
+    for (const earlier of cause.handling.idlePlaces) this.idlePlaces.add(earlier);
+  }
 
   /** Code that another signal has woken does not poll. */
   renew(): void {
@@ -105,16 +125,18 @@ interface Ending {
 
 export class Listeners {
   /** The handling of the newest result. */
-  #delivered?: Handling;
+  delivered?: Handling;
   /** Set if the newest result is that of a sleep. */
   #sleep?: Step;
-  /** The number of signals that background code has received, by the name path of the wait. */
-  readonly #received = new Map<string, number>();
+  /** The number of signals that background code has received, and the newest, by the name path of the wait. */
+  readonly #received = new Map<string, { count: number; newest: Handling }>();
   /** The blocks in which a listener has received a signal. */
   readonly #listened = new WeakSet<Step>();
   readonly #endings = new Map<Step, Ending>();
   /** The name paths of the blocks that have waits. A replay does not enter the finished ones. */
   readonly #waitingBlocks = new Set<string>();
+  /** The `takers` of the finished blocks, by key. */
+  readonly #recordedTakers = new Map<string, string[]>();
 
   constructor(private readonly replay: Replay) {}
 
@@ -125,7 +147,12 @@ export class Listeners {
 
   /** Takes the records inside finished blocks. */
   noteWaits(records: readonly StepRecord[]): void {
-    for (const record of records) if (specOf(record).kind === "await") this.#noteWait(record.step);
+    for (const { step, seq, error } of records.filter((record) => specOf(record).kind === "await")) {
+      this.#noteWait(step);
+      for (const block of seq && !error ? blocksAround(step) : []) {
+        if (!this.#recordedTakers.get(block)?.push(step)) this.#recordedTakers.set(block, [step]);
+      }
+    }
   }
 
   /**
@@ -135,7 +162,7 @@ export class Listeners {
   origin(): Origin {
     const origin = resumedOrigin() ?? {};
     const { cause, pollTurn } = origin;
-    const handling = this.#delivered;
+    const handling = this.delivered;
     if (!handling || handling === cause?.handling) {
       const isPoll = !cause?.isOfListener && (!!this.#sleep || pollTurn !== undefined);
       if (!isPoll) return origin;
@@ -169,13 +196,13 @@ export class Listeners {
     step.strand = runningStrand();
     if (step.spec.kind === "await") this.#noteWait(step.key);
     const block = step.parent!;
-    if (this.#endings.has(block) && step.isNew && !step.isPast && !this.#isInBackground(step, block)) {
+    if (this.#endings.has(block) && step.isNew && !step.isPast && !this.isInBackground(step, block)) {
       this.replay.looseEnds.onIgnoredRequest(nameOf(step.key), () => step.spec.kind);
     }
   }
 
-  onDelivery(step: Step, { error }: StepRecord): void {
-    this.#delivered = step.handling;
+  onDelivery(step: Step, { error, payload }: StepRecord): void {
+    this.delivered = step.handling;
     this.#sleep = SLEEPS.includes(step.spec.kind) && !isTimeLimit(step) ? step : undefined;
     if (step.spec.kind !== "await") step.handling?.add(step);
     if (error || iterationOf(step.key)) return;
@@ -183,12 +210,25 @@ export class Listeners {
     const isSignal = this.hasWaits(step) && this.#around(step).every(({ turn }) => step.turn <= turn);
     if (isSignal || step.spec.kind === "await") {
       const cause = step.handling && { handling: step.handling, isOfListener: step.isOfListener };
-      this.#delivered = new Handling(step.key, step.parent!, taskOf(step), this.replay.turn, cause, step.places[0]);
-      if (!taskOf(step)?.isMain) this.#listened.add(step.parent!);
-      if (taskOf(step)?.isMain && step.parent === this.replay.root) return;
-      const wait = namePath(step.key);
-      this.#received.set(wait, (this.#received.get(wait) ?? 0) + 1);
+      const { key, parent, places, work } = step;
+      const takers = this.#takersOf(step, payload);
+      if (parent!.parent) (parent!.takers ??= []).push(...takers);
+      const newest = new Handling(key, parent!, taskOf(step), this.replay.turn, cause, places[0], work, takers);
+      this.delivered = newest;
+      if (!taskOf(step)?.isMain) this.#listened.add(parent!);
+      if (taskOf(step)?.isMain && parent === this.replay.root) return;
+      const earlier = this.#received.get(namePath(key));
+      if (earlier) earlier.newest.next = newest;
+      this.#received.set(namePath(key), { count: (earlier?.count ?? 0) + 1, newest });
     }
+  }
+
+  #takersOf({ key, spec, takers = [] }: Step, payload = "{}"): string[] {
+    if (spec.kind === "await") return [key];
+    const all = [...new Set([...(this.#recordedTakers.get(key) ?? []), ...takers])];
+    if (spec.kind !== "race") return all;
+    const { winner } = (parse(payload) ?? {}) as { winner?: string };
+    return all.filter((it) => it.startsWith(`${key}.${winner}@`));
   }
 
   /** True if the code must not get this result, because its block is ending. */
@@ -205,7 +245,7 @@ export class Listeners {
     this.#endings.set(block, { finish: () => scope.run(store, finish), turn: this.replay.turn, cause });
     this.replay.looseEnds.onReturn(block);
     // A listener may still act in this turn, for example because the end has released a lock.
-    if (!this.#listened.has(block)) this.#endIfIdle(block);
+    if (!this.#listened.has(block)) this.#endIfIdle(block, this.replay.turn - 1);
   }
 
   /** The keys of the waits whose signals have led to the end of the block. */
@@ -217,7 +257,9 @@ export class Listeners {
 
   /** Call it at the end of each turn. */
   review(): void {
-    for (const block of [...this.#endings.keys()].sort((a, b) => b.depth - a.depth)) this.#endIfIdle(block);
+    for (const block of [...this.#endings.keys()].sort((a, b) => b.depth - a.depth)) {
+      this.#endIfIdle(block, this.replay.turn);
+    }
   }
 
   isBusy(step: Step, ending: Step): boolean {
@@ -225,27 +267,27 @@ export class Listeners {
     if (isPassive || isOwnStep(step.key) || step.isCancelled || isAbandoned(step)) return false;
     if (step.block?.open.size) return [...step.block.open].some((inner) => this.isBusy(inner, ending));
     if (this.hasWaits(step) && !step.block) return true;
-    return this.#isInBackground(step, ending) && !this.#isPolling(step);
+    return this.isInBackground(step, ending) && !this.#isPolling(step);
   }
 
   #isPolling(step: Step): boolean {
     const { handling } = step;
     if (!handling) return false;
     // Any listener may fill the queue of other code.
-    const counts = step.isOfListener
-      ? [this.#received.get(namePath(handling.wait)) ?? 0]
-      : [...this.#received.values()];
-    const received = counts.reduce((sum, count) => sum + count, 0);
+    const waits = step.isOfListener ? [this.#received.get(namePath(handling.wait))] : [...this.#received.values()];
+    const received = waits.reduce((sum, it) => sum + (it?.count ?? 0), 0);
     return handling.excess(step) > Math.max(received - 1, 0);
   }
 
-  #endIfIdle(block: Step): void {
+  /** `lastTurn` is the newest turn in which all code has blocked. */
+  #endIfIdle(block: Step, lastTurn: number): void {
     const { replay } = this;
     const ending = this.#endings.get(block)!;
     if (block.block && !replay.failure) {
       const open = [...block.block.open];
       if (open.length > 0 && (this.#isBehind(block) || open.some((step) => this.isBusy(step, block)))) return;
-      const poll = open.find((step) => this.#isPolling(step) && this.#isInBackground(step, block));
+      const poll = open.find((step) => this.#isPolling(step) && this.isInBackground(step, block));
+      replay.unhandled.listUnfinished(block, lastTurn);
       if (!ending.finish()) return;
       if (poll && !block.isPast) replay.warn(`${poll.toString()} counts as an endless poll, so ${block.key} stops it`);
     }
@@ -260,7 +302,7 @@ export class Listeners {
   }
 
   /** True if the step handles a signal that the ending code has not waited for itself. */
-  #isInBackground(step: Step, ending: Step): boolean {
+  isInBackground(step: Pick<Step, "handling" | "isOfListener" | "chain">, ending: Step): boolean {
     const { handling } = step;
     if (!handling || !handling.block.chain().includes(ending)) return false;
     let passed = this.#endings.get(ending)?.cause;

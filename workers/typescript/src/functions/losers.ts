@@ -6,7 +6,7 @@
 import type { Strand } from "./promise-graph.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
-import { functionAt, writesOuterVariable } from "./source-text.js";
+import { changesOuterState, functionAt } from "./source-text.js";
 import type { Step } from "./step.js";
 
 /** The helper that waits for the step, if it has lost a race. */
@@ -186,6 +186,6 @@ function mayStore(step: Step): boolean {
   const top = lineage.at(-1);
   return (
     (!!top?.loss && top.loss.member !== top) ||
-    [...callbacks, ...functions].some((code) => !code || writesOuterVariable(code))
+    [...callbacks, ...functions].some((code) => !code || changesOuterState(code))
   );
 }

@@ -69,7 +69,7 @@ export class OpenSteps {
   }
 
   enter(step: Step): void {
-    step.block = { open: new Set(), counts: new Map(), ignored: new Set() };
+    step.block = { open: new Set(), counts: new Map(), ignored: new Set(), suspensions: new Set() };
     this.late.delete(step);
     if (step.parent) this.#entered++;
   }

@@ -7,6 +7,7 @@ import type { Schema } from "../schema.js";
 import { scope } from "../scope.js";
 import { checkInput, type Handler } from "../task.js";
 import { startBody, startedId } from "./api-calls.js";
+import { runningWork, workOf } from "./beneficiaries.js";
 import type { BodyOptions, Duration, FunctionContext, IdentityOptions, InlineStepOptions } from "./context.js";
 import type { Iteration, ScopeOptions, StartStepOptions, StepOptions, WaitOptions } from "./context.js";
 import { decode, decodeSignal, type Source } from "./decoding.js";
@@ -17,11 +18,11 @@ import { stepId } from "./names.js";
 import { opaque } from "./opaque-references.js";
 import { calledBy } from "./promise-graph.js";
 import { type Branches, enterRace, raceResult } from "./race.js";
-import type { Replay, StepRequest } from "./replay.js";
+import type { Replay } from "./replay.js";
 import { HAS_ATTEMPTS, runAttempts, scopePolicy, splitRetry, withFinalErrors } from "./retries.js";
 import { callingFunctions, sourceLine } from "./source-line.js";
 import { digestOf, durationMs, excerptOf, hash, oneOf, settingsOf, type Spec, targetSpec } from "./spec.js";
-import { type Convert, type Step, StepHandle } from "./step.js";
+import { type Convert, type Step, StepHandle, type StepRequest } from "./step.js";
 import { areOptions } from "./step-arguments.js";
 
 const MAX_OPEN_STEPS = 10_000;
@@ -210,9 +211,12 @@ export class Operations implements FunctionContext {
       this.#add("continue_as_new", undefined, (parent) => {
         if (parent !== replay.root) throw new Error("only the function itself can continue as new, not a scope");
         replay.signals.onEnd(parent);
+        replay.carryOver.listUnread();
         return { ...this.#withInput(spec, input), enter: () => replay.open.leave(parent) };
       });
     if (replay.currentScope() !== replay.root) return add();
+    const handle: Handle = new StepHandle();
+    replay.unhandled.continuing.push(workOf(StepHandle.promiseOf(handle)), ...[runningWork() ?? []].flat());
     // The input is serialised last, so that it has what the listeners have added to it.
     if (typeof given !== "function") replay.carryOver.onPlainInput(given, spec.source);
     replay.listeners.end(replay.root, () => {
@@ -227,7 +231,7 @@ export class Operations implements FunctionContext {
       if (isReady) void add();
       return isReady;
     });
-    return new StepHandle();
+    return handle;
   }
 
   /** A misuse fails the activation and returns a promise that never settles, so that no `catch` can hide it. */

@@ -5,6 +5,7 @@ import { lostSignal, omission, repeatedEffect } from "./divergence.js";
 import { EFFECTS } from "./finished-blocks.js";
 import type { Entry } from "./protocol.js";
 import type { Replay } from "./replay.js";
+import { UNSAMPLED } from "./spec.js";
 import type { Step } from "./step.js";
 import type { Trials } from "./trials.js";
 
@@ -60,9 +61,9 @@ export class Outbox {
   }
 
   /** Has the next replay read the full journal, even if no further step is recorded before it. */
-  dropBuildIds(): void {
-    for (const step of this.added().filter(({ spec }) => spec.build_id)) {
-      step.spec.build_id = undefined;
+  preventSample(): void {
+    for (const step of this.added().filter(({ spec }) => spec.build_id?.startsWith(UNSAMPLED) === false)) {
+      step.spec.build_id = UNSAMPLED + step.spec.build_id;
       this.amend(step);
     }
   }

@@ -4,8 +4,17 @@
 // wrapper whose parent is the promise of the async function. The caller of a function is not reported. It is taken to
 // be the function that has begun just before without awaiting, or else the one that the current job continues.
 import { promiseHooks } from "node:v8";
-import { asBlock, asSdk, followWork, stopFollowingWork, type Work } from "./beneficiaries.js";
+import { asBlock, asSdk, followWork, isSdkRunning, runningWork, stopFollowingWork } from "./beneficiaries.js";
+import { type Work, workOf } from "./beneficiaries.js";
 import type { Origin } from "./listeners.js";
+import { placeOfHook } from "./source-line.js";
+
+export interface Observer {
+  origin(): Origin;
+  /** The application's code has derived this promise with `await` or `then`. */
+  onSuspend(promise: object, place: string, origin: Origin): void;
+  onResume(promise: object): void;
+}
 
 export class Strand {
   /** The number of `await`s and callbacks that need its outcome. */
@@ -87,13 +96,15 @@ let continued: Strand | undefined;
 let begun: Strand | undefined;
 /** The origin of the current job's promise. */
 let resumed: Origin | undefined;
-let currentOrigin: (() => Origin) | undefined;
+let observer: Observer | undefined;
 
 const hooks = {
   init(promise: Promise<unknown>, parent?: Promise<unknown>): void {
     const strand = parent ? new Strand(strandOf(parent)) : new Strand(undefined, runningStrand());
     if (strand.parent) strand.parent.uses++;
-    strand.origin = currentOrigin?.();
+    strand.origin = observer?.origin();
+    // eslint-disable-next-line @typescript-eslint/unbound-method
+    if (parent && !isSdkRunning()) observer?.onSuspend(promise, placeOfHook(hooks.init), strand.origin!);
     strands.set(promise, strand);
     begun = parent ? undefined : strand;
     fresh = undefined;
@@ -103,25 +114,28 @@ const hooks = {
     continued = fresh?.continued;
     resumed = fresh?.origin;
     begun = undefined;
+    observer?.onResume(promise);
   },
   settled(promise: Promise<unknown>): void {
     const strand = strands.get(promise);
     if (strand) strand.isSettled = true;
+    // An `await` of a plain value derives a promise that settles without a job.
+    observer?.onResume(promise);
     if (begun && begun === strand) begun = begun.caller;
   },
 };
 
-/** A function without signals has no `origin`, and needs no strands. */
-export function followPromises(origin?: () => Origin): void {
+/** A function without signals has no observer, and needs no strands. */
+export function followPromises(next?: Observer): void {
   followWork();
-  currentOrigin = origin;
-  if (origin) stopHooks ??= promiseHooks.createHook(hooks) as () => void;
+  observer = next;
+  if (next) stopHooks ??= promiseHooks.createHook(hooks) as () => void;
 }
 
 export function stopFollowingPromises(): void {
   stopFollowingWork();
   stopHooks?.();
-  stopHooks = fresh = continued = begun = resumed = currentOrigin = undefined;
+  stopHooks = fresh = continued = begun = resumed = observer = undefined;
 }
 
 /** The origin of the running code before it waited. */
@@ -162,9 +176,13 @@ export function followThen<T>(callbacks: unknown[], then: () => Promise<T>): [Pr
   const caller = runningStrand();
   const promise = calledBy(caller, then);
   if (!wrapper) {
+    const [onValue] = callbacks;
+    if (typeof onValue === "function") observer?.onSuspend(promise, String(onValue), observer.origin());
     return [promise, Object.assign(strandOf(promise), { parent: undefined, caller, callback: callbacks[0] ?? true })];
   }
   wrapper.isWrapper = true;
+  const job = runningWork();
+  if (job) workOf(promise).users.push(job);
   if (wrapper.parent) wrapper.parent.uses--;
   return [promise, wrapper.root];
 }

@@ -4,6 +4,7 @@ import { blocksAround } from "./finished-blocks.js";
 import { isPrompt, PROMPT_SEQ } from "./inserted-steps.js";
 import { BLOCKS, specOf } from "./journal.js";
 import { iterationOf, parentOf, type StepRecord } from "./protocol.js";
+import { UNSAMPLED } from "./spec.js";
 import type { Step } from "./step.js";
 
 export class Reentry {
@@ -87,8 +88,8 @@ export function omittedSteps(path: string, records: readonly StepRecord[]): numb
   return blocks * Math.max(1, records.filter(({ step }) => parentOf(step) !== path).length);
 }
 
-/** A block without steps can change an outer variable too. It then has no build. */
+/** A block without steps can change an outer variable too. Its build then says so, or is absent. */
 export function mayHideOuterWrites(records: readonly StepRecord[]): boolean {
   const hasBlock = records.some((record) => record.seq && BLOCKS.includes(specOf(record).kind));
-  return hasBlock && records.some((record) => !specOf(record).build_id);
+  return hasBlock && records.some((record) => specOf(record).build_id?.startsWith(UNSAMPLED) ?? true);
 }

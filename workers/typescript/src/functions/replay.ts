@@ -15,7 +15,7 @@ import { CarryOver } from "./carry-over.js";
 import type { IdentityOptions } from "./context.js";
 import { decode } from "./decoding.js";
 import type { FunctionDefinition } from "./definition.js";
-import { mismatch, omittedEffect, passedStep } from "./divergence.js";
+import { isHarmlessChange, mismatch, omittedEffect, passedStep } from "./divergence.js";
 import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, UnverifiedEffects } from "./finished-blocks.js";
 import { InsertedSteps, isPrompt } from "./inserted-steps.js";
 import { BLOCKS, Journal, specOf } from "./journal.js";
@@ -35,22 +35,17 @@ import { followRejectionListeners } from "./rejections.js";
 import type { ReplayOptions } from "./replay-options.js";
 import { ResultQueue } from "./result-queue.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
-import { writesOuterVariable } from "./source-text.js";
-import { matchesWithoutNulls, type Spec, withinLimit } from "./spec.js";
-import { Step } from "./step.js";
+import { changesOuterState, mayChangeOuterState } from "./source-text.js";
+import { type Spec, UNSAMPLED, withinLimit } from "./spec.js";
+import { Step, type StepRequest } from "./step.js";
 import { maxRounds, Trials } from "./trials.js";
+import { UnhandledSignals } from "./unhandled-signals.js";
 import { COLLECTED, isInCollectingBranch, UnusedSignals } from "./unused-signals.js";
 
 const USE_A_STEP = "something that is not a step, such as a timer, a file or a socket; move that into ctx.step";
 /** The node keeps 256 bytes. */
 const MAX_LABEL_CHARS = 256;
 const NEVER_ABORTED = new AbortController().signal;
-
-export interface StepRequest {
-  spec: Spec;
-  payload?: string;
-  inline?: Step["inline"];
-}
 
 export class Replay {
   /** Entries to send. The caller removes those that are applied. */
@@ -59,6 +54,7 @@ export class Replay {
   readonly outbox = new Outbox(this);
   readonly looseEnds = new LooseEnds(this);
   readonly signals = new UnusedSignals(this);
+  readonly unhandled = new UnhandledSignals(this);
   readonly listeners = new Listeners(this);
   readonly losers = new Losers(this);
   readonly inserted = new InsertedSteps(this);
@@ -93,8 +89,9 @@ export class Replay {
   #trials?: Trials;
   /** It takes all turns before the code starts. */
   #pendingTrial?: BlockTrial;
-  /** A block changes an outer variable, so a sample of the finished blocks is not enough for later replays. */
   #hasOuterWrites = false;
+  /** A block may change outer state, so a sample of the finished blocks is not enough for later replays. */
+  #needsAllBlocks = false;
   #inTurn = false;
 
   constructor(
@@ -158,7 +155,7 @@ export class Replay {
     if (this.lookahead?.current) return this.lookahead.beginTurn();
     if (this.carryOver.trial) return this.carryOver.trial.beginTurn();
     followRejectionListeners();
-    followPromises(this.hasSignals ? () => this.listeners.origin() : undefined);
+    followPromises(this.hasSignals ? this.unhandled : undefined);
     this.#inTurn = true;
     this.isRepeatedTurn = !this.journal.isReplayed;
     if (this.turn++ === 0) return this.enter(this.root, () => this.#main());
@@ -267,7 +264,8 @@ export class Replay {
       this.#compare(step, recorded, { input: inline?.input ?? payload, isFormer });
     } else {
       spec.source ??= this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
-      if (!this.unverified && !this.#hasOuterWrites) spec.build_id = this.options.buildId;
+      const { buildId } = this.options;
+      if (buildId && !this.unverified) spec.build_id = this.#needsAllBlocks ? UNSAMPLED + buildId : buildId;
       // The limit may have been higher when a step was recorded.
       if (payload) withinLimit("input", payload, this.invocation.maxPayloadBytes);
       step.isNew = true;
@@ -324,9 +322,14 @@ export class Replay {
   enter(step: Step, body: () => unknown, source: unknown = body): void {
     if (this.failure) return;
     this.open.enter(step);
-    step.writesOuterVariable = !!step.parent && writesOuterVariable(source);
-    this.#hasOuterWrites ||= step.writesOuterVariable;
-    if (step.writesOuterVariable && step.isNew) this.outbox.dropBuildIds();
+    if (step.parent) {
+      step.code = source;
+      step.writesOuterVariable = changesOuterState(source);
+      this.#hasOuterWrites ||= step.writesOuterVariable;
+      const mayChange = mayChangeOuterState(source);
+      this.#needsAllBlocks ||= mayChange;
+      if (mayChange && step.isNew) this.outbox.preventSample();
+    }
     const onUncaught = (error: unknown): void => {
       if (declaredFailure(error)) return this.looseEnds.onRejection(step, error as object);
       if (!step.isPast) this.warn(`the code left an error uncaught: ${describe(error)}`);
@@ -491,10 +494,4 @@ export class Replay {
     this.failure ??= failure;
     this.onFailure();
   }
-}
-
-/** Published values and attributes have no effect, and a property that is null says no more than an absent one. */
-function isHarmlessChange({ kind }: Spec, input: string | undefined, recorded: Spec): boolean {
-  if (kind === "publish" || kind === "attributes") return true;
-  return !!input?.includes("null") && matchesWithoutNulls(input, recorded.digest);
 }

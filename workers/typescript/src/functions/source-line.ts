@@ -7,6 +7,8 @@ const MAX_CACHED_NAMES = 1_000;
 const MAX_NAME_CHARS = 120;
 const FRAMES = 16;
 const DEEP_FRAMES = 32;
+/** Node.js, `then` and its caller. */
+const HOOK_FRAMES = 3;
 const LIBRARY = /^node:|node_modules/;
 const FRAME = /^\s*at (?:async )?(?:[^/\\\n]*? \()?(.+):(\d+):\d+\)?$/gm;
 /** In a bundle without a source map, this is the bundle. All its frames then count as those of the SDK. */
@@ -27,6 +29,7 @@ interface Frame {
 export interface Caller {
   /** The position at which the JavaScript function begins. */
   place: string;
+  name: string;
   /** The SDK has called it as the code of a function or block. */
   isEntry: boolean;
   /** It is anonymous, and a built-in function such as `map` has called it. */
@@ -83,10 +86,17 @@ export function callingFunctions(callee: (...args: never[]) => unknown, count = 
     if (!file || isSdkFile(file)) return [];
     return {
       place: `${file}:${site.getEnclosingLineNumber()}:${site.getEnclosingColumnNumber()}`,
+      name: site.getFunctionName()?.split(".").at(-1) ?? "",
       isEntry: !LIBRARY.test(file) && ENTERING_FILES.some((it) => fileOf(next).endsWith(it)),
       isCallback: !LIBRARY.test(file) && !site.getFunctionName() && !!next && !next.getFileName() && !next.isAsync(),
     };
   });
+}
+
+/** The position of the `await` or `then` for which V8 has called this promise hook. It is empty if there is none. */
+export function placeOfHook(hook: CallableFunction): string {
+  const site = callSites(hook, HOOK_FRAMES).find((it) => !(it.getFileName() ?? "node:").startsWith("node:"));
+  return site && !site.isAsync() ? `${site.getFileName()}:${site.getPosition()}` : "";
 }
 
 /** True if the function is on the stack, and something has called it directly. */

@@ -4,6 +4,7 @@ import { fileURLToPath } from "node:url";
 import { attempt } from "../errors.js";
 
 const MAX_CACHED = 1_000;
+const LOOKBEHIND_CHARS = 200;
 const LITERAL = /\/\/.*|\/\*[^]*?\*\/|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\[^])*`/g;
 const NAME = /[\w$]+/g;
 const VARIABLES = /\b(?:const|let|var)\s*([\w$]+|\{[^}]*\}|\[[^\]]*\])/;
@@ -16,22 +17,122 @@ const WRITE = new RegExp(
     String.raw`(?:\+\+|--|\bdelete |\bObject\.assign\()([\w$]+)`,
   "g",
 );
+const CALL = new RegExp(String.raw`(\b(?:new|function)\s+)?(${PLACE})\s*\(`, "g");
+const ALIAS = new RegExp(String.raw`${VARIABLES.source}\s*(?:=|\bof\b)\s*(?:await\s+)?([\w$]+)(?![\w$(])`, "g");
+const CALLBACK = /\.then\(\s*([\w$]+)[\w$.]*\s*[,)]/g;
+const OWN_PARAMETERS = /^\s*(?:async\b\s*)?(?:function\b)?[\s*]*([\w$]+\s*=>|[\w$]*\s*\([^()]*\))/;
+const CONTEXT = /([\w$.#]+)\.(?:step|waitForSignal|receiveSignal|sleep|sleepUntil|scope|race|repeat)\(/g;
+const CONTEXT_OR_LOGGER = /(?:^|\.#?)(?:(?:ctx|context)\.[\w$]+|log(?:ger)?(?:\.(?:debug|info|warn|error))?)$/;
+const KEYWORD =
+  /^(?:if|for|while|switch|catch|return|throw|await|async|function|typeof|void|new|of|in|else|case|yield|null|true|false|\d.*)$/;
+const STATEMENT_START = /(?:^|[;{})]|\b(?:else|void))\s*(?:await\s+)?$/;
 
-const cache = new Map<string, boolean>();
+/** A call of a function or method that the code does not own. */
+interface OuterCall {
+  name: string;
+  isMethod: boolean;
+  /** Its result is not used, so it is made for its effect. */
+  isStatement: boolean;
+  isAwaited: boolean;
+  /** An argument is a local variable or the result of an `await`, and so may be a signal. */
+  getsValue: boolean;
+}
+
+interface Analysis {
+  /** The code assigns to a variable that it does not declare, or changes the array, set or map in one. */
+  writes: boolean;
+  /** It does so through a parameter, or through a variable that refers to an outer object. */
+  writesAlias: boolean;
+  calls: OuterCall[];
+}
+
+const analyses = { block: new Map<string, Analysis>(), helper: new Map<string, Analysis>() };
 const functions = new Map<string, string>();
 
-/** True if this code assigns to a variable that it does not declare, or changes the object in one. */
 export function writesOuterVariable(code: unknown): boolean {
+  return analyse(code, "block").writes;
+}
+
+/** True if this code plainly changes outer state: it writes, or gives a value to an outer object, as in `a.add(x);`. */
+export function changesOuterState(code: unknown): boolean {
+  const { writes, calls } = analyse(code, "block");
+  return writes || calls.some((it) => it.isMethod && it.isStatement && it.getsValue && !it.isAwaited);
+}
+
+/** False only if this code uses nothing but its own variables, the context, a logger and standard globals. */
+export function mayChangeOuterState(code: unknown): boolean {
+  const { writes, writesAlias, calls } = analyse(code, "block");
+  return writes || writesAlias || calls.length > 0;
+}
+
+/**
+ * Like `mayChangeOuterState`, for a function on the stack of a wait. The caller checks the `helpers` on that stack
+ * too. Any other outer function that gets no value is taken to wait or to compute, unless it is called for its effect.
+ */
+export function branchMayStoreSignal(code: unknown, helpers: string[]): boolean {
+  const { writes, writesAlias, calls } = analyse(code, "helper");
+  const mayStore = ({ name, isMethod, getsValue, isStatement, isAwaited }: OuterCall): boolean =>
+    !helpers.includes(name) && (isMethod || getsValue || (isStatement && !isAwaited));
+  return code === "" || writes || writesAlias || calls.some(mayStore);
+}
+
+/** The parameters of a block are its own copies. Those of a helper may refer to outer objects. */
+function analyse(code: unknown, role: "block" | "helper"): Analysis {
   const source = attempt(() => String(code)) ?? "";
-  let writes = cache.get(source);
-  if (writes === undefined) {
-    const text = withoutBodies(withoutLiterals(source));
-    const declared = new Set([...text.matchAll(DECLARATION)].flatMap(([, ...parts]) => parts.join().match(NAME) ?? []));
-    const targets = [...text.replace(DECLARATION, ";").matchAll(WRITE)];
-    writes = targets.some(([, before, after]) => !declared.has((before ?? after)!));
-    if (cache.size < MAX_CACHED) cache.set(source, writes);
+  const cached = analyses[role].get(source);
+  if (cached) return cached;
+  // A compiler turns the call of an import into `(0, module.name)(…)`.
+  const text = withoutBodies(withoutLiterals(source))
+    .replace(/\(0, [\w$]+\.([\w$]+)\)/g, "$1")
+    .replace(/\.\.\./g, " ")
+    .replace(/\s*\??\.(?=[#\w$])/g, ".")
+    .replace(/\?\.(?=[([])/g, "");
+  const namesIn = (part = ""): string[] => part.match(NAME) ?? [];
+  const declared = new Set([...text.matchAll(DECLARATION)].flatMap(([, ...parts]) => namesIn(parts.join())));
+  const contexts = [...text.matchAll(CONTEXT)].map(([, receiver]) => receiver!);
+  const parameters = role === "helper" ? namesIn(OWN_PARAMETERS.exec(text)?.[1]) : [];
+  const values = new Set([...declared].filter((name) => !parameters.includes(name)));
+  const owned = new Set([...values, ...[...text.matchAll(/\bfunction[\s*]+([\w$]+)/g)].map(([, name]) => name!)]);
+  const isOuter = (name: string): boolean => !(owned.has(name) || KEYWORD.test(name) || isStandardGlobal(name));
+  for (const [, names, from] of text.matchAll(ALIAS)) {
+    if (isOuter(from!) && !contexts.includes(from!)) for (const name of namesIn(names)) owned.delete(name);
   }
-  return writes;
+
+  const calls: OuterCall[] = [];
+  for (const { 0: head, 1: keyword, 2: callee = "", 3: root = "", index } of text.matchAll(CALL)) {
+    const end = closingBracket(text, index + head.length - 1);
+    const after = text.slice(end + 1);
+    const dot = callee.lastIndexOf(".");
+    const isOfContext = CONTEXT_OR_LOGGER.test(callee) || (dot > 0 && contexts.includes(callee.slice(0, dot)));
+    const isDefinition = /^\s*\{/.test(after);
+    if (keyword || isDefinition || isOfContext || !isOuter(root)) continue;
+    const before = text.slice(Math.max(0, index - LOOKBEHIND_CHARS), index);
+    calls.push({
+      name: callee.slice(dot + 1),
+      isMethod: callee !== root || /^\.(?!then\b|catch\b|finally\b)/.test(after),
+      isStatement: STATEMENT_START.test(before),
+      isAwaited: /\bawait\s+$/.test(before),
+      getsValue: namesIn(text.slice(index + head.length, end)).some((it) => it === "await" || values.has(it)),
+    });
+  }
+  for (const [, name = ""] of text.matchAll(CALLBACK)) {
+    if (isOuter(name)) calls.push({ name, isMethod: false, isStatement: false, isAwaited: false, getsValue: true });
+  }
+
+  const targets = [...text.replace(DECLARATION, ";").matchAll(WRITE)].map(([write, before, after]) => {
+    return { root: (before ?? after)!, isInObject: /[.[]/.test(write) };
+  });
+  const analysis = {
+    writes: targets.some(({ root }) => !declared.has(root)),
+    writesAlias: targets.some(({ root, isInObject }) => isInObject && !owned.has(root)),
+    calls,
+  };
+  if (analyses[role].size < MAX_CACHED) analyses[role].set(source, analysis);
+  return analysis;
+}
+
+function isStandardGlobal(name: string): boolean {
+  return name in globalThis && /^(?:[A-Z]|console$|structuredClone$|parse|is|(?:en|de)codeURI)/.test(name);
 }
 
 export function readSource(file: string): string {
@@ -72,10 +173,14 @@ export function closingBracket(text: string, start: number): number {
   return text.length;
 }
 
-/** The bodies of inline steps are not part of a replay. */
+/** The bodies of inline steps are not part of a replay. The arguments after them are. */
 function withoutBodies(text: string): string {
   const start = text.indexOf(".step(");
   if (start < 0) return text;
-  const open = start + ".step".length;
-  return `${text.slice(0, open + 1)}${withoutBodies(text.slice(closingBracket(text, open)))}`;
+  const open = start + ".step(".length;
+  let end = open;
+  for (let commas = 0; end < text.length && text[end] !== ")" && (text[end] !== "," || ++commas < 2); end++) {
+    if ("([{".includes(text[end]!)) end = closingBracket(text, end);
+  }
+  return `${text.slice(0, open)}${withoutBodies(text.slice(end))}`;
 }

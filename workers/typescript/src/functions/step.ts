@@ -8,18 +8,25 @@ import { opaque } from "./opaque-references.js";
 import { followThen, type Strand } from "./promise-graph.js";
 import type { StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
+import type { Suspension } from "./unhandled-signals.js";
 
 /** A linked list with one link for each wait. Only the identity of a link matters. */
 export interface WaitChain {
   previous?: WaitChain;
 }
 
+export interface StepRequest {
+  spec: Spec;
+  payload?: string;
+  inline?: Step["inline"];
+}
+
 /** A requested step, an iteration, or the function itself. */
 export class Step {
   /** The number of steps from the function down to this one. */
   readonly depth: number;
-  /** Set while the code inside it runs: its open steps, the uses of each name, and the steps that are ignored. */
-  block?: { open: Set<Step>; counts: Map<string, number>; ignored: Set<Step> };
+  /** Set while its code runs: its open steps, the uses of each name, the ignored steps, and the suspended handlers. */
+  block?: { open: Set<Step>; counts: Map<string, number>; ignored: Set<Step>; suspensions: Set<Suspension> };
   inline?: { body: Handler<unknown, unknown>; input: string };
   /** The innermost step that is declared late: this one, or a block around it. */
   lateRoot?: Step;
@@ -42,6 +49,8 @@ export class Step {
   isReplaced = false;
   /** It is a recorded wait whose signal the node cannot take back. */
   keepsSignal = false;
+  /** For a block: the application's function. */
+  code?: unknown;
   /** True for a block whose code changes an outer variable. */
   writesOuterVariable = false;
   isLongSleep = false;
@@ -68,6 +77,8 @@ export class Step {
   isCleanup = false;
   /** The code has awaited or cancelled it. */
   isAwaited = true;
+  /** For a block: the keys of the waits that have taken a signal in it. */
+  takers?: string[];
   /** The signal that has led to it. */
   handling?: Handling;
   /** The listener of that signal has requested it, or code that the listener has started. */

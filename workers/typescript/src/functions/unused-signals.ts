@@ -8,20 +8,27 @@ import { isAbandoned } from "./losers.js";
 import type { Position } from "./outbox.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
+import { callingFunctions } from "./source-line.js";
+import { branchMayStoreSignal, functionAt } from "./source-text.js";
 import type { Step } from "./step.js";
 
 /**
- * True in a branch of a race that changes an outer variable. The node may stop it just after the code has stored a
- * signal there, so a returned signal would arrive twice. Only the innermost branch counts, or the losers of an inner
- * race would keep their signals.
+ * True for a wait in a branch of a race that may change outer state. The node may stop it just after the code has
+ * stored a signal there, so a returned signal would arrive twice. Only the innermost branch counts, or the losers of an
+ * inner race would keep their signals.
  */
 export function isInCollectingBranch(parent: Step): boolean {
-  let writes = false;
-  for (let block: Step | undefined = parent; block; block = block.parent) {
-    if (block !== parent && block.spec.kind === "race") return writes;
-    writes ||= block.writesOuterVariable;
-  }
-  return false;
+  const blocks = parent.chain();
+  const race = blocks.findIndex((block) => block !== parent && block.spec.kind === "race");
+  if (race < 0) return false;
+  const callers = callingFunctions(isInCollectingBranch);
+  const entry = callers.findIndex(({ isEntry }) => isEntry);
+  const helpers = entry < 0 ? callers : callers.slice(0, entry);
+  const names = helpers.map(({ name }) => name);
+  return (
+    blocks.slice(0, race).some(({ code }) => code && branchMayStoreSignal(code, names)) ||
+    helpers.some(({ place }) => branchMayStoreSignal(functionAt(place), names))
+  );
 }
 
 /** The `excerpt` of a wait whose signal the code seems to store outside its block. */

@@ -1,0 +1,120 @@
+// Lists the signals that the code has received but may not have handled, so that the node shows them as open items.
+//
+// The handling of a signal is unfinished at the end of a block if background code for it is still suspended, whatever
+// it waits for. Such code is only idle if it waits for a further signal, is back where a signal has woken it, as a
+// consumer is at its empty queue, or has been given up.
+import { scope } from "../scope.js";
+import { type Work, workOf } from "./beneficiaries.js";
+import type { Cause, Handling, Origin } from "./listeners.js";
+import type { Observer } from "./promise-graph.js";
+import type { Replay } from "./replay.js";
+import { hash } from "./spec.js";
+import type { Step } from "./step.js";
+
+const UNHANDLED = "unhandled_signal";
+
+/** An `await` or a callback whose code has not run yet. */
+export interface Suspension {
+  work: Work;
+  place: string;
+  turn: number;
+  block: Step;
+  cause?: Cause;
+}
+
+export class UnhandledSignals implements Observer {
+  /** The code that continues as new, and its promise, which never settles. */
+  readonly continuing: Work[] = [];
+  readonly #suspensions = new WeakMap<object, Suspension>();
+  readonly #listed = new Set<string>();
+
+  constructor(private readonly replay: Replay) {}
+
+  origin(): Origin {
+    return this.replay.listeners.origin();
+  }
+
+  onSuspend(promise: object, place: string, { cause }: Origin): void {
+    const block = scope.getStore()?.code?.step;
+    if (!block?.block) return;
+    const suspension = { work: workOf(promise), place, turn: this.replay.turn, block, cause };
+    this.#suspensions.set(promise, suspension);
+    if (cause) block.block.suspensions.add(suspension);
+  }
+
+  onResume(promise: object): void {
+    const suspension = this.#suspensions.get(promise);
+    if (!suspension) return;
+    this.#suspensions.delete(promise);
+    suspension.block.block?.suspensions.delete(suspension);
+    this.replay.listeners.delivered?.onWake(suspension);
+  }
+
+  /** Call it before the entry that ends the block. Code that was suspended after `lastTurn` may still go on. */
+  listUnfinished(ending: Step, lastTurn: number): void {
+    const suspensions = suspensionsIn(ending).filter(({ turn, place, block, cause }) => {
+      if (turn > lastTurn || cause!.handling.idlePlaces.has(place)) return false;
+      return this.replay.listeners.isInBackground({ ...cause!, chain: () => block.chain() }, ending);
+    });
+    if (suspensions.length === 0) return;
+    const waiting = waitingCode([
+      ...this.continuing.map((work): Wait => [work, Infinity]),
+      ...[...ending.block!.open].flatMap(waitsIn),
+    ]);
+    for (const { work, cause } of suspensions) {
+      const { handling, isOfListener } = cause!;
+      if ((waiting.get(work) ?? 0) >= handling.turn || isGivenUp(work, handling)) continue;
+      // The later signals may be in the queue of this code.
+      for (let it: Handling | undefined = handling; it; it = isOfListener ? undefined : it.next) {
+        for (const wait of it.takers) this.list(ending, wait);
+      }
+    }
+  }
+
+  /** Call it before the entry that ends the block. */
+  list(block: Step, wait: string): void {
+    const { replay } = this;
+    const step = `${block.key}.${UNHANDLED}@u${hash(wait)}`;
+    if (block.isPast || this.#listed.has(wait) || replay.journal.ownSteps.has(step)) return;
+    this.#listed.add(wait);
+    const spec = JSON.stringify({ kind: "value", source: "orbit-sdk" });
+    replay.outbox.push(block, { action: "add", step, spec, payload: JSON.stringify(wait) });
+    replay.warn(`${block.key} ends, and may not have handled the signal of ${wait}, so that becomes an open item`);
+  }
+}
+
+/** A promise at which code is idle, if its own signal has arrived in this turn or before. */
+type Wait = [work: Work, turn: number];
+
+function suspensionsIn({ block }: Step): Suspension[] {
+  return block ? [...block.suspensions, ...[...block.open].flatMap(suspensionsIn)] : [];
+}
+
+/** A wait that began for an earlier signal, or for none, is like a lock to the handler of a later one. */
+function waitsIn(step: Step): Wait[] {
+  const waits = [...(step.block?.open ?? [])].flatMap(waitsIn);
+  const isWait = step.spec.kind === "await" || step.result?.isRevocable || waits.length > 0;
+  if (!step.work || !(isWait || step.isCancelled)) return waits;
+  return [...waits, [step.work, step.isCancelled ? Infinity : (step.handling?.turn ?? 0)]];
+}
+
+/** The promises that depend on these waits, each with the highest turn. */
+function waitingCode(waits: Wait[]): Map<Work, number> {
+  const turns = new Map<Work, number>();
+  for (const [first, turn] of waits.sort((a, b) => b[1] - a[1] || 0)) {
+    for (let stack = [first], work; (work = stack.pop());) {
+      if (turns.has(work)) continue;
+      turns.set(work, turn);
+      for (const user of work.users) stack.push(user);
+      if (work.isDerived && work.creator) stack.push(work.creator);
+    }
+  }
+  return turns;
+}
+
+/** True for the loser of a native race, unless the signal was received inside that loser. */
+function isGivenUp(work: Work, { work: wait }: Handling): boolean {
+  const losers = [...work.beneficiaries()].filter(({ isLosing }) => isLosing);
+  const receivers = new Set(losers.length > 0 ? wait?.beneficiaries() : []);
+  return losers.some((loser) => !receivers.has(loser));
+}
