@@ -137,10 +137,11 @@ for (const maxIdleFunctions of [0, 10]) {
 
 test("a long repeat resumes at its open iteration", async (t) => {
   const [worker, bank, entered] = [node.worker({ parkAfterMs: 0 }), new Bank(), []];
-  const note = (iteration) => entered.push(iteration);
+  // A call of any other outer function would make the replay enter all iterations.
+  const log = (iteration) => entered.push(iteration);
   const loop = worker.function("loop", { version, uses: [go] }, (_, ctx) =>
     ctx.repeat("round", 0, async (sum, iteration) => {
-      note(iteration);
+      log(iteration);
       const value = sum + (await ctx.step("pay", bank.charge, iteration));
       if (iteration === 20) await Promise.all(range(30).map(() => ctx.now()));
       if (iteration === 20) await ctx.waitForSignal("wait", go);
