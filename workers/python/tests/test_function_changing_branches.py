@@ -10,7 +10,7 @@ import pytest
 from function_support import event
 from orbit_sdk import api
 from orbit_sdk._functions.outer_writes import may_write_outside
-from test_function_signals import A, B
+from test_function_signals import A, B, park
 
 log = logging.getLogger(__name__)
 
@@ -143,3 +143,29 @@ async def test_signal_is_listed_if_its_losing_branch_only_may_have_stored_it(app
         await execution.result()
     effects = await app.client.stub.GetEffects(api.GetEffectsRequest(execution_id=execution.id))
     assert len(effects.ledgers[0].open_items) == 1
+
+
+@pytest.mark.parametrize("block", ["scope", "race"])
+async def test_signal_that_a_listeners_block_has_stored_does_not_reach_the_next_run(app, either, block):
+    async def code(before, ctx):
+        async def fill():
+            cart.deposit(await ctx.wait_for_signal("add", A))
+            deposited.set()
+            await ctx.sleep("cooling_off", 0.01)
+
+        async def listen():
+            while True:
+                step = ctx.scope("fill", fill)
+                await (step if block == "scope" else ctx.race("turn", step, ctx.sleep("day", "1d")))
+
+        if ctx.run > 1:
+            return [before, await ctx.wait_for_signal("later", A)]
+        cart, deposited = Cart(), asyncio.Event()
+        asyncio.create_task(listen())
+        await deposited.wait()
+        ctx.continue_as_new(lambda: cart.total)
+
+    await park(app, code)
+    await app.execution.signal("a", 100)
+    await app.execution.signal("a", 1)
+    assert await app.resume(code, A, B, worker=either) == [100, 1]

@@ -213,14 +213,17 @@ async def test_cancelled_task_returns_its_signal(app, either, wait, signals):
     assert await app.resume(code, A, B, worker=either) == 1
 
 
-def lose_first_cancel(monkeypatch):
-    """The worker drops the activation, as in a crash, after its code has cancelled a step."""
+def lose_first_cancel(monkeypatch, action="restart"):
+    """The worker drops the activation, as in a crash, after its code has cancelled a step.
+
+    With the action `park`, the node also releases its next held result.
+    """
     send_update = Activation._send_update
 
     def crash(self, replay):
         if any(entry.action == "cancel" for entry in replay.outbox):
             monkeypatch.setattr(Activation, "_send_update", send_update)
-            self._leave_with("restart")
+            self._leave_with(action)
         else:
             send_update(self, replay)
 
@@ -291,6 +294,7 @@ async def test_replay_delivers_the_result_that_an_older_worker_has_delivered(app
     await signal_after_the_timer(app, code)
     with monkeypatch.context() as patch:
         act_as_0_9_0(patch)
+        lose_first_cancel(patch, "park")
         async with app.serve(code, A, B):
             await event(app.execution, "StepAdded", "main.last@1")
     await send(app, b=2)
@@ -302,6 +306,7 @@ async def test_lost_signal_of_an_older_workers_wait_is_reported(app, monkeypatch
         act_as_0_9_0(patch)
         await park(app, code := collector(native_race, 1))
     await send(app, a=0, b=1)
+    lose_first_cancel(monkeypatch, "park")
     assert await app.resume(code, A, B) == [0]
     assert f"the signal b for execution {app.execution.id} may be lost" in caplog.text
 

@@ -245,7 +245,7 @@ class Listeners:
         return any(self.end_if_idle(scope) for scope in list(self._endings))
 
     def is_busy(self, request: Request, ending: Scope) -> bool:
-        is_passive = request.kind == "await" or request.revocable_seq or _is_time_limit(request)
+        is_passive = request.kind == "await" or self._replay.unread.is_withheld(request) or _is_time_limit(request)
         if is_passive or ending not in self._endings or is_internal(request.key) or _is_given_up(request):
             return False
         if request.inner and request.inner.open_steps:

@@ -69,7 +69,7 @@ class Results:
         is_inserted = replay.inserted.discard(key)
         if (request := replay.open.get(key)) and replay.awaits_revocation(request, result):
             return True
-        if request and result.is_revocable and replay.listeners.is_ending(request.scope):
+        if request and replay.unread.is_withheld(request) and replay.listeners.is_ending(request.scope):
             return True  # The end of the scope gives the signal back.
         # The code may yet leave older results behind. But the node must not take back a signal that it has received.
         if not (is_early or is_inserted) or (request and request.kind in ("await", *BLOCKS)):

@@ -12,6 +12,7 @@ from .._gen import worker_pb2 as pb
 from .background import WAITS
 from .loop import Scope, Task
 from .losers import loser_around
+from .names import blocks_around
 from .step import Request, step_of
 
 if TYPE_CHECKING:
@@ -24,17 +25,28 @@ class UnreadResults:
     def __init__(self, replay: "Replay") -> None:
         self._replay = replay
         self._requests: dict[Scope, dict[str, Request]] = {}
+        # The open blocks whose code has received a signal.
+        self._receivers: set[str] = set()
 
     def receive(self, request: Request, result: pb.FunctionStep) -> None:
         request.revocable_seq = result.seq if result.is_revocable else 0
         if request.revocable_seq and request.future:
             self._requests.setdefault(request.scope, {})[request.key] = request
 
+    def may_have_effect(self, request: Request) -> bool:
+        """The code of a block may have put the signal into an outer variable."""
+        return bool(request.enter and self._replay.has_outer_writes)
+
+    def is_withheld(self, request: Request) -> bool:
+        """True if the code does not get this result once its scope is ending, so that the signal goes back."""
+        return bool(request.revocable_seq) and not (request.key in self._receivers and self.may_have_effect(request))
+
     def note_delivery(self, request: Request) -> None:
         task = request.task
-        # The code of a block may have put the signal into an outer variable.
-        has_effect = request.enter and self._replay.has_outer_writes
-        if request.revocable_seq and task and step_of(task) is request and not has_effect:
+        self._receivers.discard(request.key)
+        if request.kind == "await":
+            self._receivers.update(blocks_around(request.key))
+        if request.revocable_seq and task and step_of(task) is request and not self.may_have_effect(request):
             task.give_back = partial(self._give_back_cancelled, request, task)
         else:
             self.discard(request)
