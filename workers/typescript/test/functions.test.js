@@ -143,7 +143,7 @@ test("a long repeat resumes at its open iteration", async (t) => {
     ctx.repeat("round", 0, async (sum, iteration) => {
       log(iteration);
       const value = sum + (await ctx.step("pay", bank.charge, iteration));
-      if (iteration === 20) await Promise.all(range(30).map(() => ctx.now()));
+      if (iteration === 20) await Promise.all(Array.from({ length: 30 }, () => ctx.now()));
       if (iteration === 20) await ctx.waitForSignal("wait", go);
       return { done: iteration === 21, value };
     }),
