@@ -272,3 +272,22 @@ for (const stores of [true, false]) {
     assert.deepEqual([result, replayed.at(-1) > 500], stores ? [300, true] : [0, false]);
   });
 }
+
+for (const [mode, options] of Object.entries(WORKERS)) {
+  test(`${mode}: a signal that a listener's scope has stored does not reach the next run`, LIMIT, async (t) => {
+    const code = async (before, ctx) => {
+      if (ctx.run > 1) return [before, await ctx.waitForSignal("later", job)];
+      const queue = new Queue();
+      const fill = async () => {
+        queue.put(await ctx.waitForSignal("job", job));
+        await ctx.sleep("cooling_off", 10);
+      };
+      void (async () => {
+        for (;;) await ctx.scope("fill", fill);
+      })();
+      await queue.get();
+      return ctx.continueAsNew(() => queue.total);
+    };
+    assert.deepEqual((await play(t, options, code, "job=100 job=1")).result, [100, 1]);
+  });
+}

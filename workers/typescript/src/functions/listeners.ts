@@ -13,6 +13,7 @@ import { isAbandoned } from "./losers.js";
 import { resumedOrigin, runningStrand, type Strand } from "./promise-graph.js";
 import { iterationOf, type StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
+import { mayChangeOuterState } from "./source-text.js";
 import type { Step } from "./step.js";
 import type { Suspension } from "./unhandled-signals.js";
 
@@ -206,6 +207,7 @@ export class Listeners {
     this.#sleep = SLEEPS.includes(step.spec.kind) && !isTimeLimit(step) ? step : undefined;
     if (step.spec.kind !== "await") step.handling?.add(step);
     if (error || iterationOf(step.key)) return;
+    if (step.spec.kind === "await") noteStored(step);
     // A block that begins in an ending one gets no signal.
     const isSignal = this.hasWaits(step) && this.#around(step).every(({ turn }) => step.turn <= turn);
     if (isSignal || step.spec.kind === "await") {
@@ -234,7 +236,7 @@ export class Listeners {
   /** True if the code must not get this result, because its block is ending. */
   withholds(step: Step, result: StepRecord): boolean {
     const isUnrecorded = step.isPast && step.isNew && step.lateRoot !== step;
-    return (!!result.isRevocable || isUnrecorded) && this.#around(step).length > 0;
+    return (bringsSignal(step, result) || isUnrecorded) && this.#around(step).length > 0;
   }
 
   /** Calls `finish` as soon as the listeners of the block are idle. Only the first end of a block counts. */
@@ -263,7 +265,7 @@ export class Listeners {
   }
 
   isBusy(step: Step, ending: Step): boolean {
-    const isPassive = step.spec.kind === "await" || step.result?.isRevocable || isTimeLimit(step);
+    const isPassive = step.spec.kind === "await" || bringsSignal(step, step.result) || isTimeLimit(step);
     if (isPassive || isOwnStep(step.key) || step.isCancelled || isAbandoned(step)) return false;
     if (step.block?.open.size) return [...step.block.open].some((inner) => this.isBusy(inner, ending));
     if (this.hasWaits(step) && !step.block) return true;
@@ -329,6 +331,19 @@ export class Listeners {
 /** The outermost function that waits for the step. */
 export function taskOf(step: Step): Strand | undefined {
   return step.strand?.lineage().at(-1);
+}
+
+/** The signal of this wait must not go back with the result of a block in which code may have stored it. */
+function noteStored(wait: Step): void {
+  let mayStore = false;
+  for (const block of wait.parent!.chain()) {
+    mayStore ||= !!block.code && mayChangeOuterState(block.code);
+    block.mayHaveStoredSignal ||= mayStore;
+  }
+}
+
+function bringsSignal(step: Step, result: StepRecord | undefined): boolean {
+  return !!result?.isRevocable && !step.mayHaveStoredSignal;
 }
 
 /** True if the running function waits for the step, or was started by one that does. */

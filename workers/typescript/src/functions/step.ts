@@ -97,6 +97,8 @@ export class Step {
   work?: Work;
   /** It is a wait for a signal or a timer, or a block with one. */
   hasWaited = false;
+  /** It is a block whose code has received a signal, and may change outer state. */
+  mayHaveStoredSignal = false;
   /** The waits whose results have led to it. */
   earlierWaits?: WaitChain;
   /** If its code has got a lock from a handler: the sleep before that. */
