@@ -70,7 +70,8 @@ def resume(run: Run) -> Figures:
         samples[iteration].append(journal | {"ms": round((after["resumed_ns"] - began_ns) / 1e6, 2)})
     rows = {f"at_{n}": {name: median(one[name] for one in some) for name in some[0]} for n, some in samples.items()}
     early, late = rows.values()
-    return {**rows, "meets_target": late["journal_steps"] == early["journal_steps"]}
+    # A short run is read in full, and a long one as a sample.
+    return {**rows, "meets_target": late["journal_steps"] <= early["journal_steps"]}
 
 
 def sleepers(run: Run) -> Figures:
