@@ -3,7 +3,8 @@ import type { Replay } from "./replay.js";
 
 /** Turns between two passes of the event loop. */
 const SLICE_TURNS = 256;
-const RESOLVED = Promise.resolve();
+// Fake timers may replace the global one.
+const { queueMicrotask } = globalThis;
 
 export interface Runnable {
   readonly id: number;
@@ -27,7 +28,8 @@ export function runTurn(replay: Replay, onBlocked: () => void, onYield?: () => v
       onBlocked();
     });
   };
-  void RESOLVED.then(() => process.nextTick(end));
+  // The promise hooks would keep each `then` of a shared promise.
+  queueMicrotask(() => process.nextTick(end));
 }
 
 /** Runs the turns of a worker's functions one at a time, so that the watchdog can name one that never ends. */
