@@ -36,6 +36,8 @@ interface OuterCall {
   isAwaited: boolean;
   /** An argument is a local variable or the result of an `await`, and so may be a signal. */
   getsValue: boolean;
+  /** An argument is the context, so it is made for its steps. */
+  getsContext?: boolean;
 }
 
 interface Analysis {
@@ -59,10 +61,13 @@ export function changesOuterState(code: unknown): boolean {
   return writes || calls.some((it) => it.isMethod && it.isStatement && it.getsValue && !it.isAwaited);
 }
 
-/** False only if this code uses nothing but its own variables, the context, a logger and standard globals. */
+/**
+ * False only if this code uses nothing but its own variables, the context, a logger and standard globals. It may also
+ * pass the context to a helper, but none of its own values.
+ */
 export function mayChangeOuterState(code: unknown): boolean {
   const { writes, writesAlias, calls } = analyse(code, "block");
-  return writes || writesAlias || calls.length > 0;
+  return writes || writesAlias || calls.some((it) => it.isMethod || it.getsValue || !it.getsContext);
 }
 
 /**
@@ -107,12 +112,14 @@ function analyse(code: unknown, role: "block" | "helper"): Analysis {
     const isDefinition = /^\s*\{/.test(after);
     if (keyword || isDefinition || isOfContext || !isOuter(root)) continue;
     const before = text.slice(Math.max(0, index - LOOKBEHIND_CHARS), index);
+    const given = namesIn(text.slice(index + head.length, end));
     calls.push({
       name: callee.slice(dot + 1),
       isMethod: callee !== root || /^\.(?!then\b|catch\b|finally\b)/.test(after),
       isStatement: STATEMENT_START.test(before),
       isAwaited: /\bawait\s+$/.test(before),
-      getsValue: namesIn(text.slice(index + head.length, end)).some((it) => it === "await" || values.has(it)),
+      getsValue: given.some((it) => it === "await" || values.has(it)),
+      getsContext: given.some((it) => it === "ctx" || it === "context" || contexts.includes(it)),
     });
   }
   for (const [, name = ""] of text.matchAll(CALLBACK)) {

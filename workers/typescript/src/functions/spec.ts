@@ -99,10 +99,10 @@ export function oneOf(value: unknown, option: string, choices: unknown[]): unkno
   throw new TypeError(`${option} must be "${choices.join('" or "')}"`);
 }
 
-/** The first 32 hex digits of the SHA-256. */
 /** Precedes a `build_id` if a block may change outer state. No request has such an id, so none gets a sample. */
 export const UNSAMPLED = "~";
 
+/** The first 32 hex digits of the SHA-256. */
 export function hash(text: string): string {
   // Node.js has the faster `hash` since 20.12.
   return (crypto.hash?.("sha256", text) ?? crypto.createHash("sha256").update(text).digest("hex")).slice(0, 32);
