@@ -6,6 +6,7 @@ use std::time::Duration;
 use orbit_sdk::interceptor::{BoxFuture, Call, Interceptor, NextCall, Reply};
 use orbit_sdk::{Client, Error, api};
 use serde_json::json;
+use tokio::io::AsyncReadExt;
 use tokio::net::TcpListener;
 
 use crate::support::{connect, dev_node};
@@ -48,12 +49,15 @@ async fn repeat_after_a_lost_response_does_not_create_a_short_lived_execution() 
     let node = dev_node().await;
     let source = format!("{}retention: 1s\n", include_str!("../../testdata/start-and-wait.yaml"));
     connect(node.address()).await.deploy(&source).await.unwrap();
-    // This server accepts connections and never answers, until it closes them.
+    // This server closes each connection without an answer, once the start has arrived.
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let broken = listener.local_addr().unwrap().to_string();
     tokio::spawn(async move {
-        while let Ok((_connection, _)) = listener.accept().await {
-            tokio::time::sleep(Duration::from_millis(500)).await;
+        while let Ok((mut connection, _)) = listener.accept().await {
+            let mut received = Vec::new();
+            while !received.ends_with(b"nap") {
+                received.push(connection.read_u8().await.unwrap());
+            }
         }
     });
     let client = Client::new(format!("{broken},{}", node.address()).as_str()).unwrap();
