@@ -6,7 +6,7 @@ use orbit_actors::api::{Redrive, Registered, SendSignal, StartExecution};
 use orbit_wire::api::MigrateExecutionRequest;
 
 use crate::support::nodes::Cluster;
-use crate::support::{Node, begin, complete, deploy, end, json, poll, register, settings, start};
+use crate::support::{Node, begin, complete, deploy, end, events, json, poll, register, settings, start};
 
 /// The sleeps of `naps` are a backlog, which makes the later timers late. Some of the `parcels` share an outbox slot.
 const WORKFLOWS: &str = "
@@ -194,6 +194,18 @@ async fn descendant_of_a_paused_execution_stops_at_its_deadline() {
     pack_past_the_deadline(node, &worker).await;
     assert_eq!(resume_late(node, &worker).await.unwrap(), "compensate:pack");
     assert_eq!(end(node, "order").await, "FAILED");
+    cluster.end().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn resume_of_a_running_descendant_past_its_deadline_records_nothing() {
+    let cluster = cluster().await;
+    let node = cluster.node(1);
+    let worker = register(cluster.node(1), "w", &["t"]).await;
+    pack_past_the_deadline(node, &worker).await;
+    let before = events(node, "order.carrier").await;
+    node.resume("order.carrier").await.unwrap();
+    assert_eq!(events(node, "order.carrier").await, before);
     cluster.end().await;
 }
 

@@ -200,9 +200,9 @@ impl ExecutionActorState {
 
     pub(in crate::execution) fn resume(&mut self, commit: &mut CommitBatch) -> Result<()> {
         // The resume takes effect once the parent's deadline no longer applies.
-        let is_held = self.is_paused() && self.must_wait_for_parent() && !self.is_waiting_redrive(commit);
-        self.set_held(is_held);
-        if is_held { Ok(()) } else { self.command_or_defer(commit, Resume, |held| held.stays_paused = false) }
+        let must_wait = self.must_wait_for_parent() && !self.is_waiting_redrive(commit);
+        self.set_held(must_wait && self.is_paused());
+        if must_wait { Ok(()) } else { self.command_or_defer(commit, Resume, |held| held.stays_paused = false) }
     }
 
     fn is_waiting_redrive(&self, commit: &mut CommitBatch) -> bool {
