@@ -110,7 +110,8 @@ impl Config {
         let loaded = NodeConfig::load(file, environment, flags)?;
         let config = Self::of(loaded.clone());
         if config.complete() != loaded {
-            return Err(Error::Together("placement, telemetry and security settings need the orbit binary".to_owned()));
+            let message = "an embedded node has only the settings in `config::KEYS`; the others need the orbit binary";
+            return Err(Error::Together(message.to_owned()));
         }
         Ok(config)
     }
