@@ -1,4 +1,4 @@
-# docker build -t orbit:0.9.0 .
+# docker build -t orbit:0.10.0 .
 # The Rust and runtime images must be based on Debian. The runtime's release must be at least as new as the builder's.
 ARG NODE_IMAGE=docker.io/library/node:22-bookworm-slim
 ARG RUST_IMAGE=docker.io/library/rust:1.95.0-slim-bookworm
@@ -58,7 +58,7 @@ COPY LICENSE /usr/share/doc/orbit/copyright
 COPY --from=build /orbit /usr/bin/orbit
 # Likewise, `--build-context relay=DIR` takes DIR/orbit-relay.
 COPY --from=relay /orbit-relay /usr/bin/orbit-relay
-ARG VERSION=0.9.0
+ARG VERSION=0.10.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Orbit" \
     org.opencontainers.image.description="Durable workflow runtime" \

@@ -6,7 +6,7 @@ replicas: 3
 shards: 16
 
 image:
-  # No image is published. Build it with `docker build -t orbit:0.9.0 .`
+  # No image is published. Build it with `docker build -t orbit:0.10.0 .`
   repository: orbit
   # Defaults to the chart's appVersion.
   tag: ""

@@ -13,4 +13,4 @@ package orbit
 //go:generate internal/tools/generate
 
 // Version is the version of this SDK.
-const Version = "0.9.0"
+const Version = "0.10.0"

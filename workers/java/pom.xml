@@ -4,7 +4,7 @@
 
   <groupId>orbit</groupId>
   <artifactId>orbit-sdk</artifactId>
-  <version>0.9.0</version>
+  <version>0.10.0</version>
   <name>Orbit SDK</name>
   <description>Worker and client for the Orbit workflow runtime</description>
   <licenses>

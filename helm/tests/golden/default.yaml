@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
 spec:
   podSelector:
     matchLabels:
@@ -51,7 +51,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
 spec:
   maxUnavailable: 1
   selector:
@@ -71,7 +71,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
 automountServiceAccountToken: false
 
 ---
@@ -85,7 +85,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
   # Kept like the volumes, so that clients still have valid tokens after a reinstall.
   annotations: {helm.sh/resource-policy: keep}
 type: Opaque
@@ -105,7 +105,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
 spec:
   type: ClusterIP
   selector:
@@ -128,7 +128,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     app.kubernetes.io/component: peers
 spec:
   clusterIP: None
@@ -154,7 +154,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
 spec:
   replicas: 3
   serviceName: orbit-peers
@@ -208,7 +208,7 @@ spec:
       containers:
         - name: orbit
           args: [server]
-          image: "orbit:0.9.0"
+          image: "orbit:0.10.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -333,13 +333,13 @@ spec:
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: orbit-init-90c23004
+  name: orbit-init-f12166ea
   namespace: "workflows"
   labels:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
 spec:
   template:
     metadata:
@@ -386,7 +386,7 @@ spec:
             - orbit-0.orbit-peers.workflows.svc.cluster.local
             - orbit-1.orbit-peers.workflows.svc.cluster.local
             - orbit-2.orbit-peers.workflows.svc.cluster.local
-          image: "orbit:0.9.0"
+          image: "orbit:0.10.0"
           imagePullPolicy: IfNotPresent
           terminationMessagePolicy: FallbackToLogsOnError
           securityContext:
@@ -426,7 +426,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     app.kubernetes.io/component: test
   annotations:
     helm.sh/hook: test
@@ -468,7 +468,7 @@ spec:
           orbit start helm-test --wait --retry-for 60s
           kill $!
           wait
-      image: "orbit:0.9.0"
+      image: "orbit:0.10.0"
       imagePullPolicy: IfNotPresent
       terminationMessagePolicy: FallbackToLogsOnError
       securityContext:

@@ -9,7 +9,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     team: platform
 spec:
   podSelector:
@@ -53,7 +53,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     team: platform
 spec:
   maxUnavailable: 1
@@ -74,7 +74,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     team: platform
 automountServiceAccountToken: false
 
@@ -89,7 +89,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     team: platform
   annotations:
     example.com/internal: "true"
@@ -116,7 +116,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     team: platform
     app.kubernetes.io/component: peers
 spec:
@@ -143,7 +143,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     team: platform
 spec:
   replicas: 5
@@ -412,7 +412,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     team: platform
 spec:
   template:
@@ -519,7 +519,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     team: platform
 spec:
   secretName: orbit-tls
@@ -551,7 +551,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     team: platform
     release: prometheus
 spec:
@@ -580,7 +580,7 @@ metadata:
     app.kubernetes.io/name: orbit
     app.kubernetes.io/instance: "orbit"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: orbit-0.9.0
+    helm.sh/chart: orbit-0.10.0
     team: platform
     app.kubernetes.io/component: test
   annotations:

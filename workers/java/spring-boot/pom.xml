@@ -20,7 +20,7 @@
     <dependency>
       <groupId>orbit</groupId>
       <artifactId>orbit-sdk</artifactId>
-      <version>0.9.0</version>
+      <version>0.10.0</version>
     </dependency>
   </dependencies>
 

@@ -26,7 +26,7 @@ from ._sync_client import SyncClient, SyncExecution, SyncSchedule
 from ._transport import Tls
 from ._worker import Worker
 
-__version__ = "0.9.0"
+__version__ = "0.10.0"
 __all__ = [
     "HTTP",
     "Attribute",
