@@ -62,9 +62,12 @@ async function run(step: Instruction, log: string, ctx: Context): Promise<unknow
       return ctx.race(step.name, Object.fromEntries(branches));
     }
     case "cancel":
-      return cancelAfter(request(step.step, log, ctx), interpret({ steps: step.steps, log }, ctx));
-    case "timeout":
-      return cancelAfter(request(step.step, log, ctx), ctx.sleep("timer", step.ms));
+    case "timeout": {
+      const pending = request(step.step, log, ctx);
+      await (step.kind === "cancel" ? interpret({ steps: step.steps, log }, ctx) : ctx.sleep("timer", step.ms));
+      pending.cancel();
+      return pending.catch(codeIfCancelled);
+    }
     case "fail":
       throw new Failure(step.name);
     case "throw":
@@ -80,7 +83,7 @@ function request(step: Single, log: string, ctx: Context): StepPromise<unknown> 
       return ctx.call(step.name, echo, step.input, { key: step.key, late: step.late });
     case "inline": {
       const body = (input: number): number => {
-        appendFileSync(log, `${step.name}\n`);
+        logger(log, step.name);
         return input;
       };
       return ctx.step(step.name, body, step.input, { late: step.late });
@@ -95,17 +98,16 @@ function request(step: Single, log: string, ctx: Context): StepPromise<unknown> 
 }
 
 function enter(line: string, program: Program, ctx: Context): Promise<unknown[]> {
-  appendFileSync(program.log, `${line}\n`);
+  logger(program.log, line);
   return interpret(program, ctx);
 }
 
-async function cancelAfter(step: StepPromise<unknown>, trigger: Promise<unknown>): Promise<unknown> {
-  await trigger;
-  step.cancel();
-  try {
-    return await step;
-  } catch (error) {
-    if (error instanceof StepFailed && error.code === "STEP_CANCELLED") return error.code;
-    throw error;
-  }
+/** The SDK takes the call of any other outer function for a change of state, and would enter all finished blocks. */
+function logger(file: string, line: string): void {
+  appendFileSync(file, `${line}\n`);
+}
+
+function codeIfCancelled(error: unknown): string {
+  if (error instanceof StepFailed && error.code === "STEP_CANCELLED") return error.code;
+  throw error;
 }
