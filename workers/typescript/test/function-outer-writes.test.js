@@ -68,3 +68,59 @@ for (const [stop, { block, wait, run }] of Object.entries(stops)) {
     });
   }
 }
+
+/** Helpers that get only the context. Each adds 1 to `state.total`, except the last. */
+function helpersOf(state) {
+  const fetch = (ctx) => ctx.step("fetch", () => 1);
+  async function add(ctx) {
+    state.total += await ctx.step("fetch", () => 1);
+  }
+  const increment = () => state.total++;
+  const count = async (ctx) => void (state.total += ctx.run);
+  const helpers = {
+    async assigns(ctx) {
+      state.total += await fetch(ctx);
+    },
+    async calls(ctx) {
+      await fetch(ctx);
+      increment();
+    },
+    async nested(ctx) {
+      await ctx.now();
+      await add(ctx);
+    },
+    async stepless(ctx) {
+      await fetch(ctx);
+      await count(ctx);
+    },
+    async pure(ctx) {
+      let sum = 0;
+      for (const turn of [1, 2]) sum += turn * (await fetch(ctx));
+      return sum;
+    },
+  };
+  const { assigns, calls, nested, stepless, pure } = helpers;
+  return {
+    assigns: (ctx) => async (_, turn) => (await assigns(ctx), await ctx.now(), { done: turn === 300 }),
+    calls: (ctx) => async (_, turn) => (await calls(ctx), await ctx.now(), { done: turn === 300 }),
+    nested: (ctx) => async (_, turn) => (await nested(ctx), { done: turn === 300 }),
+    stepless: (ctx) => async (_, turn) => (await stepless(ctx), await ctx.now(), { done: turn === 300 }),
+    pure: (ctx) => async (_, turn) => (await pure(ctx), { done: turn === 300 }),
+  };
+}
+
+for (const kind of Object.keys(helpersOf())) {
+  test(`a long repeat is sampled only if its helpers change nothing: ${kind}`, { timeout: 60_000 }, async (t) => {
+    const replayed = [];
+    const worker = node.worker({ parkAfterMs: 1_000, onReplay: ({ steps }) => replayed.push(steps) });
+    const definition = worker.function(`long_${kind}`, { version }, async (_, ctx) => {
+      const state = { total: 0 };
+      await ctx.repeat("turns", 0, helpersOf(state)[kind](ctx));
+      await ctx.sleep("pause", 1_200);
+      return state.total;
+    });
+    const result = await (await node.start(t, worker, definition)).result();
+    assert.deepEqual([result, replayed.at(-1) > 500], kind === "pure" ? [0, false] : [300, true]);
+    assert.ok(replayed.length > 0);
+  });
+}

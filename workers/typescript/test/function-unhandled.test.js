@@ -96,6 +96,106 @@ const BACKGROUNDS = {
     ["next@1.job@1"],
   ],
   "a blocked listener that has lost a race": [(ctx) => Promise.race([on(ctx, job, never), ctx.now()]), ["job@1"]],
+  "a handler that waits for an approval": [
+    async (ctx) => {
+      for (;;) {
+        const item = await ctx.waitForSignal("job", job);
+        await ctx.waitForSignal("approval", unsent);
+        await work(ctx, item);
+      }
+    },
+    ["job@1"],
+  ],
+  "a handler that waits for a second approval": [
+    (ctx) =>
+      on(ctx, job, async (item) => {
+        await ctx.waitForSignal("first", flag);
+        await ctx.race("second", { yes: () => ctx.waitForSignal("wait", unsent), no: () => ctx.sleep("day", "1d") });
+        await work(ctx, item);
+      }),
+    ["job@1", "first@1"],
+  ],
+  "a handler that waits for an approval in its second round": [
+    (ctx) => on(ctx, job, async (item) => (await ctx.waitForSignal("approval", flag), await work(ctx, item))),
+    ["job@2"],
+  ],
+  "a handler that stores its signal after an approval": [
+    async (ctx, approved = []) => {
+      for (;;) {
+        const item = await ctx.waitForSignal("job", job);
+        await ctx.waitForSignal("approval", unsent);
+        approved.push(item);
+      }
+    },
+    ["job@1"],
+  ],
+  "detached handlers that wait for an approval": [
+    (ctx) => on(ctx, job, (item) => void (async () => work(ctx, [item, await ctx.waitForSignal("ok", unsent)]))()),
+    ["job@1", "job@2"],
+  ],
+  "a consumer that waits for an approval": [
+    (ctx) => consume(ctx, () => ctx.waitForSignal("approval", unsent)),
+    ["job@1", "job@2"],
+  ],
+  "a handler that has had its approval": [
+    (ctx) => on(ctx, flag, async (item) => (await ctx.waitForSignal("approval", job), await work(ctx, item))),
+    [],
+  ],
+  "a listener that another signal has started": [
+    async (ctx) => {
+      await ctx.waitForSignal("start", flag);
+      for (;;) await work(ctx, await ctx.waitForSignal("next", unsent));
+    },
+    [],
+  ],
+  "a loop that is paused": [
+    async (ctx, state = {}) => {
+      for (;;) {
+        const reason = await ctx.waitForSignal("pause", flag);
+        state.pause = reason;
+        await ctx.waitForSignal("resume", unsent);
+        state.pause = null;
+      }
+    },
+    [],
+  ],
+  "a loop that is paused for the second time": [
+    async (ctx) => {
+      for (;;) {
+        await ctx.waitForSignal("pause", job);
+        await ctx.publish("paused", true);
+        await ctx.waitForSignal("resume", flag);
+        await ctx.publish("paused", false);
+      }
+    },
+    [],
+  ],
+  "a loop in a scope that has had its approval": [
+    (ctx) =>
+      ctx.scope("listener", () =>
+        on(ctx, flag, async (item) => (await ctx.waitForSignal("approval", job), await work(ctx, item))),
+      ),
+    [],
+  ],
+  "a loop over a race of signals": [
+    async (ctx) => {
+      const branches = { job: () => ctx.waitForSignal("wait", job), flag: () => ctx.waitForSignal("wait", flag) };
+      for (;;) await work(ctx, await ctx.race("next", branches));
+    },
+    [],
+  ],
+  "a loop over a native race of helpers": [
+    async (ctx) => {
+      const nextJob = async () => await ctx.waitForSignal("job", job);
+      const nextOther = async () => await ctx.waitForSignal("other", unsent);
+      for (;;) await work(ctx, await Promise.race([nextJob(), nextOther(), ctx.waitForSignal("flag", flag)]));
+    },
+    [],
+  ],
+  "a handler that has given up an approval": [
+    (ctx) => on(ctx, job, () => Promise.race([ctx.waitForSignal("approval", unsent), ctx.now()])),
+    [],
+  ],
   "a listener at its wait": [(ctx) => on(ctx, job, (item) => work(ctx, item)), []],
   "a listener at another wait": [
     async (ctx) => {

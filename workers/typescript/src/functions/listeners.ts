@@ -13,7 +13,6 @@ import { isAbandoned } from "./losers.js";
 import { resumedOrigin, runningStrand, type Strand } from "./promise-graph.js";
 import { iterationOf, type StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
-import { mayChangeOuterState } from "./source-text.js";
 import type { Step } from "./step.js";
 import type { Suspension } from "./unhandled-signals.js";
 
@@ -25,12 +24,25 @@ const MAX_REPEATED_SLEEP_MS = 60_000;
 // Each further signal may be an item in a queue. It allows one more repetition of a short sleep, and this many steps.
 const STEPS_PER_SIGNAL = 100;
 
+/** A signal that a listener has received. */
+export interface Receipt {
+  /** The names of the signals that it has waited for there. */
+  signals: string[];
+  takers: string[];
+  /** The beginning of the JavaScript function that has waited. */
+  place?: string;
+  /** That code has received no signal before. */
+  isFirst: boolean;
+}
+
 /** The work that one signal has led to. */
 export class Handling {
   /** The positions at which its code has nothing left to do, because that is where a signal has woken it. */
   readonly idlePlaces = new Set<string>();
   /** The handling of the next signal that a wait of this name has received. */
   next?: Handling;
+  /** Its signal comes last. Before it are those that the same code has received since it last came back to a wait. */
+  receipts: Receipt[] = [];
   #excess = 0;
   #steps = 0;
   readonly #sleeps = new Map<string, number>();
@@ -134,8 +146,8 @@ export class Listeners {
   /** The blocks in which a listener has received a signal. */
   readonly #listened = new WeakSet<Step>();
   readonly #endings = new Map<Step, Ending>();
-  /** The name paths of the blocks that have waits. A replay does not enter the finished ones. */
-  readonly #waitingBlocks = new Set<string>();
+  /** The signals of the blocks that have waits, by name path. A replay does not enter the finished ones. */
+  readonly #waitingBlocks = new Map<string, Set<string>>();
   /** The `takers` of the finished blocks, by key. */
   readonly #recordedTakers = new Map<string, string[]>();
 
@@ -148,8 +160,11 @@ export class Listeners {
 
   /** Takes the records inside finished blocks. */
   noteWaits(records: readonly StepRecord[]): void {
-    for (const { step, seq, error } of records.filter((record) => specOf(record).kind === "await")) {
-      this.#noteWait(step);
+    for (const record of records) {
+      const { step, seq, error } = record;
+      const spec = specOf(record);
+      if (spec.kind !== "await" || isOwnStep(step)) continue;
+      this.#noteWait(step, spec.target!);
       for (const block of seq && !error ? blocksAround(step) : []) {
         if (!this.#recordedTakers.get(block)?.push(step)) this.#recordedTakers.set(block, [step]);
       }
@@ -195,7 +210,7 @@ export class Listeners {
     step.handling = cause?.handling;
     step.isOfListener = !!cause?.isOfListener;
     step.strand = runningStrand();
-    if (step.spec.kind === "await") this.#noteWait(step.key);
+    if (step.spec.kind === "await") this.#noteWait(step.key, step.spec.target!);
     const block = step.parent!;
     if (this.#endings.has(block) && step.isNew && !step.isPast && !this.isInBackground(step, block)) {
       this.replay.looseEnds.onIgnoredRequest(nameOf(step.key), () => step.spec.kind);
@@ -207,7 +222,6 @@ export class Listeners {
     this.#sleep = SLEEPS.includes(step.spec.kind) && !isTimeLimit(step) ? step : undefined;
     if (step.spec.kind !== "await") step.handling?.add(step);
     if (error || iterationOf(step.key)) return;
-    if (step.spec.kind === "await") noteStored(step);
     // A block that begins in an ending one gets no signal.
     const isSignal = this.hasWaits(step) && this.#around(step).every(({ turn }) => step.turn <= turn);
     if (isSignal || step.spec.kind === "await") {
@@ -215,7 +229,9 @@ export class Listeners {
       const { key, parent, places, work } = step;
       const takers = this.#takersOf(step, payload);
       if (parent!.parent) (parent!.takers ??= []).push(...takers);
-      const newest = new Handling(key, parent!, taskOf(step), this.replay.turn, cause, places[0], work, takers);
+      const place = step.spec.kind === "await" ? places[0] : undefined;
+      const newest = new Handling(key, parent!, taskOf(step), this.replay.turn, cause, place, work, takers);
+      newest.receipts = this.#receiptsAfter(step, takers);
       this.delivered = newest;
       if (!taskOf(step)?.isMain) this.#listened.add(parent!);
       if (taskOf(step)?.isMain && parent === this.replay.root) return;
@@ -223,6 +239,19 @@ export class Listeners {
       if (earlier) earlier.newest.next = newest;
       this.#received.set(namePath(key), { count: (earlier?.count ?? 0) + 1, newest });
     }
+  }
+
+  #receiptsAfter(step: Step, takers: string[]): Receipt[] {
+    const { handling, isOfListener, places } = step;
+    const signals = this.signalsOf(step);
+    const earlier = handling && (isOfListener || handling.task === taskOf(step)) ? handling.receipts : [];
+    const isBack = earlier.some((receipt) => receipt.signals.some((it) => signals.includes(it)));
+    return [...(isBack ? [] : earlier), { signals, takers, place: places[0], isFirst: earlier.length === 0 }];
+  }
+
+  /** The names of the signals for which a wait or block waits. */
+  signalsOf({ key, spec }: Step): string[] {
+    return spec.kind === "await" ? [spec.target!] : [...(this.#waitingBlocks.get(namePath(key)) ?? [])];
   }
 
   #takersOf({ key, spec, takers = [] }: Step, payload = "{}"): string[] {
@@ -265,6 +294,8 @@ export class Listeners {
   }
 
   isBusy(step: Step, ending: Step): boolean {
+    // The node would take back the result of this block if the code did not receive it.
+    if (step.mayHaveStoredSignal && !step.block && !step.isStopping && !step.isPast) return true;
     const isPassive = step.spec.kind === "await" || bringsSignal(step, step.result) || isTimeLimit(step);
     if (isPassive || isOwnStep(step.key) || step.isCancelled || isAbandoned(step)) return false;
     if (step.block?.open.size) return [...step.block.open].some((inner) => this.isBusy(inner, ending));
@@ -315,8 +346,10 @@ export class Listeners {
     return step.isOfListener || step.chain().some((it) => taskOf(it) === task);
   }
 
-  #noteWait(key: string): void {
-    for (const block of blocksAround(key)) this.#waitingBlocks.add(namePath(block));
+  #noteWait(key: string, signal: string): void {
+    for (const path of blocksAround(key).map(namePath)) {
+      this.#waitingBlocks.set(path, (this.#waitingBlocks.get(path) ?? new Set<string>()).add(signal));
+    }
   }
 
   hasWaits({ key, spec }: Step): boolean {
@@ -331,15 +364,6 @@ export class Listeners {
 /** The outermost function that waits for the step. */
 export function taskOf(step: Step): Strand | undefined {
   return step.strand?.lineage().at(-1);
-}
-
-/** The signal of this wait must not go back with the result of a block in which code may have stored it. */
-function noteStored(wait: Step): void {
-  let mayStore = false;
-  for (const block of wait.parent!.chain()) {
-    mayStore ||= !!block.code && mayChangeOuterState(block.code);
-    block.mayHaveStoredSignal ||= mayStore;
-  }
 }
 
 function bringsSignal(step: Step, result: StepRecord | undefined): boolean {

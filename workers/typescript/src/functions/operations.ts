@@ -211,6 +211,7 @@ export class Operations implements FunctionContext {
       this.#add("continue_as_new", undefined, (parent) => {
         if (parent !== replay.root) throw new Error("only the function itself can continue as new, not a scope");
         replay.signals.onEnd(parent);
+        replay.stored.onReturn(parent);
         replay.carryOver.listUnread();
         return { ...this.#withInput(spec, input), enter: () => replay.open.leave(parent) };
       });
@@ -258,7 +259,7 @@ export class Operations implements FunctionContext {
       const { signal, target, payload } = operation;
       step.signal = signal;
       if (target && parent.parent?.spec.kind === "race") step.call = { target, payload };
-      if (step.spec.kind === "await")
+      if (step.spec.kind === "await" || (step.spec.kind === "race" && replay.hasSignals))
         step.places = callingFunctions(callingFunctions, WAIT_FRAMES).map(({ place }) => place);
       if (replay.mayEnter(step)) operation.enter?.(step);
       const cancel = (): void => replay.cancel(step);

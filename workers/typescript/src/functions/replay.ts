@@ -27,6 +27,7 @@ import { opaque } from "./opaque-references.js";
 import { OpenSteps } from "./open-steps.js";
 import { createContext } from "./current.js";
 import { Outbox, SKIPPED } from "./outbox.js";
+import { OuterState } from "./outer-state.js";
 import { Overlaps, retiredOverlap } from "./overlaps.js";
 import { asMain, calledBy, followPromises, stopFollowingPromises } from "./promise-graph.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
@@ -35,12 +36,12 @@ import { followRejectionListeners } from "./rejections.js";
 import type { ReplayOptions } from "./replay-options.js";
 import { ResultQueue } from "./result-queue.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
-import { changesOuterState, mayChangeOuterState } from "./source-text.js";
 import { type Spec, UNSAMPLED, withinLimit } from "./spec.js";
 import { Step, type StepRequest } from "./step.js";
+import { StoredSignals } from "./stored-signals.js";
 import { maxRounds, Trials } from "./trials.js";
 import { UnhandledSignals } from "./unhandled-signals.js";
-import { COLLECTED, isInCollectingBranch, UnusedSignals } from "./unused-signals.js";
+import { UnusedSignals } from "./unused-signals.js";
 
 const USE_A_STEP = "something that is not a step, such as a timer, a file or a socket; move that into ctx.step";
 /** The node keeps 256 bytes. */
@@ -54,6 +55,7 @@ export class Replay {
   readonly outbox = new Outbox(this);
   readonly looseEnds = new LooseEnds(this);
   readonly signals = new UnusedSignals(this);
+  readonly stored = new StoredSignals(this);
   readonly unhandled = new UnhandledSignals(this);
   readonly listeners = new Listeners(this);
   readonly losers = new Losers(this);
@@ -89,9 +91,7 @@ export class Replay {
   #trials?: Trials;
   /** It takes all turns before the code starts. */
   #pendingTrial?: BlockTrial;
-  #hasOuterWrites = false;
-  /** A block may change outer state, so a sample of the finished blocks is not enough for later replays. */
-  #needsAllBlocks = false;
+  readonly #outerState = new OuterState();
   #inTurn = false;
 
   constructor(
@@ -173,6 +173,7 @@ export class Replay {
     if (step.lateRoot === step && !step.isSkipped) this.#trials?.results.set(step.key, result);
     this.options.blockTrial?.onDelivery(step);
     this.signals.onDelivery(step, result, { isInserted: !!inserted });
+    this.stored.onDelivery(step, result);
     this.looseEnds.onDelivery(step, result);
     this.#overlaps.onDelivery(step, result);
     this.listeners.onDelivery(step, result);
@@ -199,7 +200,7 @@ export class Replay {
       this.inserted.decide(trials ? (step) => trials.hasPassed(step) : (this.options.hasPassed ?? isPrompt));
     const block = this.journal.openRetiredBlock;
     if (block) this.diverged(`the retired step ${block} is still open; keep its code until it ends`);
-    const overlap = this.#retiredOverlaps.open ?? (this.#hasOuterWrites && this.#retiredOverlaps.past);
+    const overlap = this.#retiredOverlaps.open ?? (this.#outerState.isWritten && this.#retiredOverlaps.past);
     if (overlap) this.diverged(overlap);
     const isLive = (): boolean => !(this.failure || this.hasTurn || this.needsRestart);
     if (this.journal.isReplayed && !this.options.isTrial) {
@@ -258,6 +259,8 @@ export class Replay {
     const step = Object.assign(new Step(key, spec, parent), { was: options.was, name, inline });
     const record = this.journal.take(key);
     const recorded = record && specOf(record);
+    this.#outerState.onRequest(parent);
+    this.stored.onRequest(step, { isRecorded: !!recorded });
     if (recorded) {
       step.isSkipped = recorded.digest === SKIPPED && options.late !== undefined;
       step.keepsSignal = recorded.kind === "await" && !recorded.returns_signal;
@@ -265,12 +268,10 @@ export class Replay {
     } else {
       spec.source ??= this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
       const { buildId } = this.options;
-      if (buildId && !this.unverified) spec.build_id = this.#needsAllBlocks ? UNSAMPLED + buildId : buildId;
+      if (buildId && !this.unverified) spec.build_id = this.#outerState.mayChange ? UNSAMPLED + buildId : buildId;
       // The limit may have been higher when a step was recorded.
       if (payload) withinLimit("input", payload, this.invocation.maxPayloadBytes);
       step.isNew = true;
-      step.keepsSignal = spec.kind === "await" && isInCollectingBranch(parent);
-      if (spec.kind === "await" && parent.chain().some((it) => it.writesOuterVariable)) spec.excerpt = COLLECTED;
       step.maySkip = options.late === "skip";
       step.isCleanup = !step.isPast && (this.lookahead?.isUsable ?? !!this.options.isTrial) && isInFinally(this, name);
       if (spec.kind === "await" && !options.was) step.retiredConsumer = this.journal.retiredConsumerOf(spec);
@@ -322,14 +323,7 @@ export class Replay {
   enter(step: Step, body: () => unknown, source: unknown = body): void {
     if (this.failure) return;
     this.open.enter(step);
-    if (step.parent) {
-      step.code = source;
-      step.writesOuterVariable = changesOuterState(source);
-      this.#hasOuterWrites ||= step.writesOuterVariable;
-      const mayChange = mayChangeOuterState(source);
-      this.#needsAllBlocks ||= mayChange;
-      if (mayChange && step.isNew) this.outbox.preventSample();
-    }
+    if (step.parent) this.#outerState.onEnter(step, source);
     const onUncaught = (error: unknown): void => {
       if (declaredFailure(error)) return this.looseEnds.onRejection(step, error as object);
       if (!step.isPast) this.warn(`the code left an error uncaught: ${describe(error)}`);
@@ -343,6 +337,7 @@ export class Replay {
         );
       });
     });
+    if (step.parent && step.isNew && this.#outerState.mayChange) this.outbox.preventSample();
   }
 
   /** Cancels a step for the code. */
@@ -355,7 +350,10 @@ export class Replay {
   stop(step: Step): void {
     if (step.isCancelled) return;
     step.isCancelled = true;
+    // A block that has sent its return keeps its signals, as if its result had arrived.
+    if (!step.block && !step.hasResult && this.stored.keepsResult(step)) return;
     this.signals.onStop(step);
+    this.stored.onStop(step);
     this.open.leave(step);
     if (step.isReplaced) return step.onResult?.(step.result!);
     if (step.hasResult) return this.signals.revoke(step);
@@ -458,7 +456,8 @@ export class Replay {
     this.#pendingTrial = undefined;
     this.unverified = trial.unverified();
     const [omitted, passed] = [trial.omitted(), trial.passed()];
-    if (this.options.isSampled) this.needsFullJournal = !!(this.unverified ?? passed);
+    if (this.options.isSampled)
+      this.needsFullJournal = !!(this.unverified ?? passed) || trial.replay.#outerState.mayChange;
     else if (omitted) this.diverged(omittedEffect(omitted));
     else if (passed) this.diverged(passedStep(passed));
     else if (trial.matchesJournal) this.#reenter(trial.reentry);
@@ -481,6 +480,7 @@ export class Replay {
       this.signals.onEnd(step);
       // A branch fails its race, and so the other branches.
       if (entry.action === "fail") this.signals.onFailure(step.parent?.spec.kind === "race" ? step.parent : step);
+      else this.stored.onReturn(step);
       this.outbox.push(step, entry);
       this.open.leave(step);
     } catch (error) {

@@ -66,6 +66,8 @@ export async function runAttempts(ctx: FunctionContext, body: () => unknown, pol
         return new Promise(() => {});
       }
     };
+    // The SDK judges a block by its text.
+    guarded.toString = () => String(body);
     const outcome = ctx.scope("attempt", guarded).then(
       (value) => ({ value }),
       (error: Failure) => ({ error }),

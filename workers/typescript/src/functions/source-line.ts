@@ -93,6 +93,13 @@ export function callingFunctions(callee: (...args: never[]) => unknown, count = 
   });
 }
 
+/** The application's functions between the running block and the SDK, nearest first. */
+export function callingHelpers(): Caller[] {
+  const callers = callingFunctions(callingHelpers).filter(({ place }) => !place.startsWith("node:"));
+  const entry = callers.findIndex(({ isEntry }) => isEntry);
+  return entry < 0 ? callers : callers.slice(0, entry);
+}
+
 /** The position of the `await` or `then` for which V8 has called this promise hook. It is empty if there is none. */
 export function placeOfHook(hook: CallableFunction): string {
   const site = callSites(hook, HOOK_FRAMES).find((it) => !(it.getFileName() ?? "node:").startsWith("node:"));

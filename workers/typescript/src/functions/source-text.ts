@@ -25,6 +25,12 @@ const CONTEXT = /([\w$.#]+)\.(?:step|waitForSignal|receiveSignal|sleep|sleepUnti
 const CONTEXT_OR_LOGGER = /(?:^|\.#?)(?:(?:ctx|context)\.[\w$]+|log(?:ger)?(?:\.(?:debug|info|warn|error))?)$/;
 const KEYWORD =
   /^(?:if|for|while|switch|catch|return|throw|await|async|function|typeof|void|new|of|in|else|case|yield|null|true|false|\d.*)$/;
+const READERS = /^(?:map|flatMap|filter|slice|find|some|every|reduce|includes|has|join|keys|values|entries)$/;
+const WAIT = new RegExp(
+  String.raw`(?:${VARIABLES.source}\s*=\s*)?(?:await\s+)?[\w$.#]+\.(?:waitForSignal|receiveSignal|race)\(`,
+  "g",
+);
+const ENDLESS_LOOP = /\bfor\s*\(\s*;\s*;\s*\)|\bwhile\s*\(true\)/;
 const STATEMENT_START = /(?:^|[;{})]|\b(?:else|void))\s*(?:await\s+)?$/;
 
 /** A call of a function or method that the code does not own. */
@@ -45,6 +51,8 @@ interface Analysis {
   writes: boolean;
   /** It does so through a parameter, or through a variable that refers to an outer object. */
   writesAlias: boolean;
+  /** It calls the context, or passes it on. */
+  usesContext: boolean;
   calls: OuterCall[];
 }
 
@@ -68,6 +76,41 @@ export function changesOuterState(code: unknown): boolean {
 export function mayChangeOuterState(code: unknown): boolean {
   const { writes, writesAlias, calls } = analyse(code, "block");
   return writes || writesAlias || calls.some((it) => it.isMethod || it.getsValue || !it.getsContext);
+}
+
+/**
+ * Like `mayChangeOuterState`, for a helper that requests a step. It may pass its values to further helpers, whose
+ * parameters count as outer objects. A text that does not use the context is not that of the running code.
+ */
+export function helperMayChangeOuterState(text: string): boolean {
+  const { writes, writesAlias, usesContext, calls } = analyse(text, "helper");
+  const mayChange = (it: OuterCall): boolean => (it.isMethod ? !READERS.test(it.name) : !it.getsContext);
+  return !usesContext || writes || writesAlias || calls.some(mayChange);
+}
+
+/** The names of the outer functions to which this code passes the context. */
+export function contextHelpers(code: unknown, role: "block" | "helper"): string[] {
+  return analyse(code, role).calls.flatMap((it) => (it.getsContext && !it.isMethod ? it.name : []));
+}
+
+/**
+ * True for a listener that has nothing left to do for a signal when it reaches its next wait. It carries no variable
+ * over a wait. It either only switches state, as between `pause` and `resume`, or its first signal starts an endless loop.
+ */
+export function isDoneAtNextWait(text: string, { isFirst }: { isFirst: boolean }): boolean {
+  const [first, ...laterWaits] = [...text.matchAll(WAIT)].map(({ index }) => index);
+  const carriesVariable = (index: number): boolean => {
+    const later = new Set(text.slice(index).match(/(?<![\w$]|[^.]\.)[\w$]+/g));
+    const declared = [...text.slice(0, index).matchAll(new RegExp(VARIABLES, "g"))];
+    return declared.some(([, names]) => names!.match(NAME)?.some((name) => later.has(name)));
+  };
+  const [next] = laterWaits;
+  if (next === undefined || carriesVariable(next)) return false;
+  if (isFirst && ENDLESS_LOOP.test(text.slice(first, next)) && !/\b(?:break|return)\b/.test(text)) return true;
+  const { writes, writesAlias, calls } = analyse(text, "helper");
+  const setsState = writes || writesAlias || calls.length > 0 || /\.(?:publish|setAttributes)\(/.test(text);
+  const acts = /\.(?:step|call|start|sendSignal|scope|repeat)\(/.test(text) || calls.some((it) => it.isAwaited);
+  return setsState && !acts && !laterWaits.some(carriesVariable);
 }
 
 /**
@@ -132,6 +175,7 @@ function analyse(code: unknown, role: "block" | "helper"): Analysis {
   const analysis = {
     writes: targets.some(({ root }) => !declared.has(root)),
     writesAlias: targets.some(({ root, isInObject }) => isInObject && !owned.has(root)),
+    usesContext: contexts.length > 0 || /\b(?:ctx|context)\./.test(text) || calls.some((it) => it.getsContext),
     calls,
   };
   if (analyses[role].size < MAX_CACHED) analyses[role].set(source, analysis);

@@ -85,7 +85,7 @@ export class Step {
   isOfListener = false;
   /** The function that has requested it, and later the one that awaits it. */
   strand?: Strand;
-  /** For a wait: the beginnings of the calling JavaScript functions, nearest first. */
+  /** For a wait or race: the beginnings of the calling JavaScript functions, nearest first. */
   places: string[] = [];
   /** It is a member of `Promise.race` or `Promise.any`. */
   isRaced = false;
@@ -97,7 +97,11 @@ export class Step {
   work?: Work;
   /** It is a wait for a signal or a timer, or a block with one. */
   hasWaited = false;
-  /** It is a block whose code has received a signal, and may change outer state. */
+  /** For a wait or block inside a block: the code that gets its result may store that in outer state. */
+  mayBeStored = false;
+  /** For a block in which code has received a signal: the names of those that the node would return at a stop. */
+  received?: Set<string>;
+  /** It is a block in which code has received a signal, and may have stored it. */
   mayHaveStoredSignal = false;
   /** The waits whose results have led to it. */
   earlierWaits?: WaitChain;

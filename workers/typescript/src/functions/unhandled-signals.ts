@@ -1,13 +1,14 @@
 // Lists the signals that the code has received but may not have handled, so that the node shows them as open items.
 //
 // The handling of a signal is unfinished at the end of a block if background code for it is still suspended, whatever
-// it waits for. Such code is only idle if it waits for a further signal, is back where a signal has woken it, as a
-// consumer is at its empty queue, or has been given up.
+// it waits for. Such code is only idle if it waits for its signal again, is back where a signal has woken it, as a
+// consumer is at its empty queue, has nothing left to do after its wait, or has been given up.
 import { scope } from "../scope.js";
 import { type Work, workOf } from "./beneficiaries.js";
 import type { Cause, Handling, Origin } from "./listeners.js";
 import type { Observer } from "./promise-graph.js";
 import type { Replay } from "./replay.js";
+import { functionAt, isDoneAtNextWait } from "./source-text.js";
 import { hash } from "./spec.js";
 import type { Step } from "./step.js";
 
@@ -57,18 +58,45 @@ export class UnhandledSignals implements Observer {
       return this.replay.listeners.isInBackground({ ...cause!, chain: () => block.chain() }, ending);
     });
     if (suspensions.length === 0) return;
-    const waiting = waitingCode([
-      ...this.continuing.map((work): Wait => [work, Infinity]),
-      ...[...ending.block!.open].flatMap(waitsIn),
-    ]);
+    const waits = [
+      ...this.continuing.map((work): Wait => ({ work, turn: Infinity })),
+      ...[...ending.block!.open].flatMap((step) => this.#waitsIn(step)),
+    ];
+    const waiting = waitingCode(waits);
+    const givenUp = waitingCode(waits.filter(({ signals }) => !signals));
+    const waitingFor = new Map<string, Map<Work, number>>();
+    for (const signal of new Set(waits.flatMap(({ signals = [] }) => signals))) {
+      waitingFor.set(signal, waitingCode(waits.filter(({ signals }) => signals?.includes(signal))));
+    }
     for (const { work, cause } of suspensions) {
       const { handling, isOfListener } = cause!;
-      if ((waiting.get(work) ?? 0) >= handling.turn || isGivenUp(work, handling)) continue;
+      if (givenUp.has(work) || isGivenUp(work, handling)) continue;
+      if ((waiting.get(work) ?? 0) >= handling.turn) {
+        // A helper may wait for another signal on behalf of code that is back at its own.
+        const dependents = [...waitingCode([{ work, turn: 0 }]).keys()];
+        const isBack = (signal: string): boolean =>
+          dependents.some((it) => (waitingFor.get(signal)?.get(it) ?? 0) >= handling.turn);
+        if (handling.receipts.some(({ signals }) => signals.some(isBack))) continue;
+        const unfinished = handling.receipts.filter((it) => !(it.place && isDoneAtNextWait(functionAt(it.place), it)));
+        for (const wait of unfinished.flatMap(({ takers }) => takers)) this.list(ending, wait);
+        if (unfinished.length === 0) continue;
+      }
       // The later signals may be in the queue of this code.
       for (let it: Handling | undefined = handling; it; it = isOfListener ? undefined : it.next) {
         for (const wait of it.takers) this.list(ending, wait);
       }
     }
+  }
+
+  /** A wait that began for an earlier signal, or for none, is like a lock to the handler of a later one. */
+  #waitsIn(step: Step): Wait[] {
+    const { work, block, spec, result, handling } = step;
+    const waits = [...(block?.open ?? [])].flatMap((inner) => this.#waitsIn(inner));
+    if (!work) return waits;
+    const isWait = spec.kind === "await" || result?.isRevocable || hasOpenWait(step);
+    if (step.isCancelled) waits.push({ work, turn: Infinity });
+    else if (isWait) waits.push({ work, turn: handling?.turn ?? 0, signals: this.replay.listeners.signalsOf(step) });
+    return waits;
   }
 
   /** Call it before the entry that ends the block. */
@@ -83,25 +111,26 @@ export class UnhandledSignals implements Observer {
   }
 }
 
-/** A promise at which code is idle, if its own signal has arrived in this turn or before. */
-type Wait = [work: Work, turn: number];
+/** A promise at which code may be idle, if its own signal has arrived in this turn or before. */
+interface Wait {
+  work: Work;
+  turn: number;
+  /** The names of the awaited signals. Absent for a cancelled step and for `continueAsNew`. */
+  signals?: string[];
+}
 
 function suspensionsIn({ block }: Step): Suspension[] {
   return block ? [...block.suspensions, ...[...block.open].flatMap(suspensionsIn)] : [];
 }
 
-/** A wait that began for an earlier signal, or for none, is like a lock to the handler of a later one. */
-function waitsIn(step: Step): Wait[] {
-  const waits = [...(step.block?.open ?? [])].flatMap(waitsIn);
-  const isWait = step.spec.kind === "await" || step.result?.isRevocable || waits.length > 0;
-  if (!step.work || !(isWait || step.isCancelled)) return waits;
-  return [...waits, [step.work, step.isCancelled ? Infinity : (step.handling?.turn ?? 0)]];
+function hasOpenWait({ block }: Step): boolean {
+  return [...(block?.open ?? [])].some((it) => it.spec.kind === "await" || it.result?.isRevocable || hasOpenWait(it));
 }
 
 /** The promises that depend on these waits, each with the highest turn. */
 function waitingCode(waits: Wait[]): Map<Work, number> {
   const turns = new Map<Work, number>();
-  for (const [first, turn] of waits.sort((a, b) => b[1] - a[1] || 0)) {
+  for (const { work: first, turn } of waits.sort((a, b) => b.turn - a.turn || 0)) {
     for (let stack = [first], work; (work = stack.pop());) {
       if (turns.has(work)) continue;
       turns.set(work, turn);

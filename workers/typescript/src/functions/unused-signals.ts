@@ -8,31 +8,7 @@ import { isAbandoned } from "./losers.js";
 import type { Position } from "./outbox.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
-import { callingFunctions } from "./source-line.js";
-import { branchMayStoreSignal, functionAt } from "./source-text.js";
 import type { Step } from "./step.js";
-
-/**
- * True for a wait in a branch of a race that may change outer state. The node may stop it just after the code has
- * stored a signal there, so a returned signal would arrive twice. Only the innermost branch counts, or the losers of an
- * inner race would keep their signals.
- */
-export function isInCollectingBranch(parent: Step): boolean {
-  const blocks = parent.chain();
-  const race = blocks.findIndex((block) => block !== parent && block.spec.kind === "race");
-  if (race < 0) return false;
-  const callers = callingFunctions(isInCollectingBranch);
-  const entry = callers.findIndex(({ isEntry }) => isEntry);
-  const helpers = entry < 0 ? callers : callers.slice(0, entry);
-  const names = helpers.map(({ name }) => name);
-  return (
-    blocks.slice(0, race).some(({ code }) => code && branchMayStoreSignal(code, names)) ||
-    helpers.some(({ place }) => branchMayStoreSignal(functionAt(place), names))
-  );
-}
-
-/** The `excerpt` of a wait whose signal the code seems to store outside its block. */
-export const COLLECTED = "collected";
 
 export class UnusedSignals {
   /** The `seq` of the last delivered result. */
@@ -84,7 +60,7 @@ export class UnusedSignals {
    */
   onStop(block: Step): void {
     this.onEnd(block);
-    for (const step of [...(block.block?.open ?? [])]) if (isAbandoned(step)) this.#cancelWait(step);
+    for (const step of [...(block.block?.open ?? [])]) if (isAbandoned(step)) this.cancelWait(step);
   }
 
   /**
@@ -94,11 +70,11 @@ export class UnusedSignals {
   onFailure(block: Step): void {
     for (const step of [...(block.block?.open ?? [])]) {
       if (step.block) this.onFailure(step);
-      this.#cancelWait(step);
+      this.cancelWait(step);
     }
   }
 
-  #cancelWait(step: Step): void {
+  cancelWait(step: Step): void {
     // A keyed signal cannot go back, and the result of a direct step would close its race.
     const mayReturn = step.spec.kind === "await" && step.spec.key === undefined && step.parent!.spec.kind !== "race";
     if (!mayReturn || step.isStopping || step.isSkipped) return;
@@ -125,7 +101,7 @@ export class UnusedSignals {
     if (!result?.isRevocable || !parent?.block || parent.isPast) return;
     if (step.isDelivered && !parent.block.ignored.has(step)) return;
     // Entries are applied in order. If later steps are recorded, the result stands: an older worker has delivered it.
-    if (!journal.isReplayed) return;
+    if (!journal.isReplayed || this.replay.stored.keepsResult(step)) return;
     if (step.isDelivered) {
       open.add(step);
       step.onReopen?.();
