@@ -107,7 +107,7 @@ func (h *functionHost) activate(fn *function, d *delivery, task *workerpb.Task) 
 
 func (a *activation) readJournal(after string) {
 	request := &workerpb.UpdateFunctionRequest{JournalAfter: &after}
-	if a.function.isolatedBlocks {
+	if a.function.code.HasIsolatedBlocks {
 		request.BuildId = a.host.options.BuildID
 	}
 	a.request(request)
@@ -174,8 +174,13 @@ func (a *activation) runCode() {
 	unlist(&a.host.idle, &a.idle)
 	r := a.replay
 	go func() {
-		entries := r.Run()
+		next, entries := r.Run()
 		a.host.session.post(func() {
+			if a.replay == r {
+				a.replay = next
+			} else if next != r {
+				go next.Close()
+			}
 			if a.state == running {
 				a.entries = append(a.entries, entries...)
 			}

@@ -23,7 +23,6 @@ type function struct {
 	expectedFailures []string
 	stableKeys       bool
 	retainOpenItems  bool
-	isolatedBlocks   bool
 	// warnings has the subjects of the warnings that are logged already.
 	warnings sync.Map
 }
@@ -149,7 +148,9 @@ func RetainOpenItems() FunctionOption { return func(fn *function) { fn.retainOpe
 
 // IsolatedBlocks promises that no [Scope] or [Repeat] changes a variable outside its body. A replay then skips the
 // finished ones, so a long loop resumes at its open iteration. By default, a replay runs their code again.
-func IsolatedBlocks() FunctionOption { return func(fn *function) { fn.isolatedBlocks = true } }
+func IsolatedBlocks() FunctionOption {
+	return func(fn *function) { fn.code.HasIsolatedBlocks = true }
+}
 
 func (fn *function) find(wanted *declaration) *declaration {
 	for _, used := range fn.uses {

@@ -31,10 +31,15 @@ func (l *localReplay) run() ([]replay.Entry, *replay.Fault) {
 	if l.fault != nil {
 		return nil, l.fault
 	}
-	done := make(chan []replay.Entry, 1)
-	go func() { done <- l.replay.Run() }()
+	var entries []replay.Entry
+	done := make(chan *replay.Replay, 1)
+	go func() {
+		var next *replay.Replay
+		next, entries = l.replay.Run()
+		done <- next
+	}()
 	select {
-	case entries := <-done:
+	case l.replay = <-done:
 		return entries, l.replay.Fault()
 	case l.fault = <-l.aborted:
 		return nil, l.fault

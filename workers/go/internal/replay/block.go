@@ -115,10 +115,15 @@ func (r *Replay) end(step *Step, entry Entry) {
 	switch {
 	case entry.Action != "fail":
 		r.returnUnread(step)
+		r.noteStopsIn(step)
+		r.noteResult(step, entry.Payload)
 	case step.parent != nil && step.parent.spec.Kind == Race:
 		r.cancelWaits(step.parent) // A branch fails its race, and so the other branches.
 	default:
 		r.cancelWaits(step)
+	}
+	if step == r.root {
+		r.reviewLastStops(entry)
 	}
 	entry.Step = step.key
 	r.push(step, entry)
@@ -177,6 +182,7 @@ func (r *Replay) finishBlock(step *Step) {
 
 func (r *Replay) continueAsNew(input []byte) {
 	r.returnUnread(r.root) // What goes back is not listed.
+	r.noteStopsIn(r.root)
 	r.listUnhandled(r.root, r.ignoredWaits(input))
 	spec := Spec{Kind: ContinueAsNew, Digest: Digest(input), Source: r.continuation}
 	step := newStep(r.Path+".continue_as_new@1", spec, r.root)

@@ -16,6 +16,9 @@
 //	block.go, race.go       scopes, loops and races
 //	ending.go, unhandled.go the end of a block, and work that the code leaves behind
 //	signals.go              signals that go back to the buffer
+//	rewind.go               the replay without a signal that the code had received
+//	transcript.go           the copy of the journal for that replay
+//	returned.go             the signals that later replays omit
 //	unfinished.go           signals whose handling the end of a block stops
 //	ignored.go              signals that leave no trace in the next run
 //	inserted.go             the place of a late step's result

@@ -98,6 +98,7 @@ func (r *Replay) onRead(co *coroutine, f *Future) {
 		return
 	}
 	co.receive(f)
+	r.noteReceived(f)
 	if f.co != nil {
 		if f.co.handling != nil && f.co.handling.listener.descendsFrom(f.co) {
 			co.handling = &handling{listener: co}
@@ -135,7 +136,8 @@ func (r *Replay) isEnding(step *Step) bool {
 // withholds is true if the code must not get this result.
 func (r *Replay) withholds(step *Step, result *Record) bool {
 	isUnrecorded := step.isPast && step.isNew && step.lateRoot != step
-	return r.journal.returned[step.key] || r.isEnding(step) && (step.bringsSignal(result) || isUnrecorded)
+	isReturned := r.journal.returned[step.key] && result.Error == nil
+	return isReturned || r.isEnding(step) && (step.bringsSignal(result) || isUnrecorded)
 }
 
 // bringsSignal is true if a result has a signal that no code has received. The code inside a scope has got its own.
@@ -187,6 +189,10 @@ func (r *Replay) isBehind(block *Step) bool {
 
 func (r *Replay) isBusy(step, ending *Step) bool {
 	switch {
+	case r.rewinds.keepsResult(step):
+		return true
+	case r.journal.stopped[step.key] && step.block == nil:
+		return false
 	case isOwn(step.key), step.spec.Kind == Await, step.bringsSignal(step.result), step.isTimeLimit(), step.isCancelled:
 		return false
 	case step.future != nil && step.future.isGivenUp():

@@ -17,8 +17,8 @@ type Future struct {
 	isStarted, isRead, isCancelled bool
 	// isSelected marks a member of a Select, and isLoser one that the code has stopped waiting for.
 	isSelected, isLoser bool
-	// isReplaced marks a wait, and isRevoked a finished coroutine, that has given its signal back in a race.
-	hasLostInRace, isReplaced, isRevoked bool
+	// isReplaced marks a wait that has given its signal back in a race.
+	hasLostInRace, isReplaced bool
 	// finished orders the futures that have a result. It is 0 for the others.
 	finished int
 	result   Result
@@ -174,8 +174,8 @@ func (co *coroutine) await(source string, futures []*Future, isReady func() bool
 			co.misuse("the code at %s waits for %s, whose block has ended", source, f)
 		}
 		f.setLoser(false)
-		if f.hasLostInRace {
-			co.resumeLoser(f)
+		if f.hasLostInRace && f.co != nil {
+			co.replay.wake(f.co) // It may have to wait anew.
 		}
 	}
 	if !isReady() {
@@ -267,10 +267,9 @@ func (r *Replay) cancelCoroutine(f *Future) {
 	if block == nil {
 		return
 	}
-	if f.finished > 0 && !f.isRevoked && !r.revokeHelper(f) {
+	if f.finished > 0 && !r.revokeHelper(f) {
 		return
 	}
-	f.isRevoked = false
 	r.kill(f.co)
 	block.coroutines.delete(f.co)
 	for _, other := range block.unread.sorted() {
@@ -291,8 +290,11 @@ func (r *Replay) stop(step *Step) {
 	r.leave(step)
 	if step.result != nil {
 		r.revoke(step)
-	} else if !step.isStopping {
+	} else if !step.isStopping && !r.rewinds.keepsResult(step) {
 		step.isStopping = true
+		if !step.isPast {
+			r.noteStop(stop{step: step})
+		}
 		r.push(step, Entry{Action: "cancel", Step: step.key})
 	}
 }

@@ -24,8 +24,9 @@ type journal struct {
 	retiredWaits map[string]*Spec
 	// openRetiredBlock cannot be stopped, because that would compensate its finished steps.
 	openRetiredBlock string
-	// returned has the waits whose signals have gone back to the buffer.
-	returned map[string]bool
+	// returned has the waits whose signals have gone back to the buffer, and the blocks around them up to the steps
+	// in stopped, whose stop has returned them.
+	returned, stopped map[string]bool
 }
 
 // splitJournal separates the steps that a replay must request from those in finished blocks.

@@ -74,7 +74,9 @@ func (s *Step) isInSkipped() bool { return s != nil && (s.isSkipped || s.parent.
 func (r *Replay) skip(it item) {
 	it.step.isSkipped = true
 	r.leave(it.step)
-	it.entry.Spec, it.entry.Payload = (&Spec{Kind: Value, Digest: skipped, Source: it.step.spec.Source}).encode(), nil
+	spec := Spec{Kind: Value, Digest: skipped, Source: it.step.spec.Source}
+	it.entry.Spec, it.entry.Payload = spec.encode(), nil
+	r.rewinds.transcript.onRelease(item{&Step{spec: spec}, it.entry})
 	r.outbox.released = append(r.outbox.released, it.entry)
 }
 

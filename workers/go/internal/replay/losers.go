@@ -9,7 +9,7 @@ import "slices"
 // noteLoser notes a future that has lost a Select.
 func (r *Replay) noteLoser(f *Future) {
 	if r.definition.HasSignals && (f.co != nil || f.Kind() == Await) {
-		eachRace(&Step{parent: f.creator.block}, func(*block) {
+		eachRace(&Step{parent: f.creator.block}, func(*Step) {
 			f.hasLostInRace = true
 			r.racingLosers.add(f)
 		})
@@ -26,15 +26,27 @@ func (r *Replay) revokeRacingLosers() {
 		switch {
 		case !f.isLoser || f.isCancelled || f.creator.block.block == nil:
 		case f.finished == 0:
+			if f.co != nil && f.co.newestStarted != nil {
+				r.revokeOmitted(f.co.newestStarted.step)
+			}
 			continue
 		case f.co != nil:
-			f.isRevoked = f.co.hasOnlyWaited() && r.revokeHelper(f)
+			if f.co.hasOnlyWaited() {
+				r.revokeHelper(f)
+			}
 		case f.step.spec.Key == nil:
 			r.revoke(f.step)
 		}
 		r.racingLosers.delete(f)
 	}
 	r.outbox.withheld = slices.Concat(r.outbox.withheld[others:], r.outbox.withheld[:others])
+}
+
+// revokeOmitted gives back the signal of a coroutine that a rewind has left at its wait.
+func (r *Replay) revokeOmitted(wait *Step) {
+	if wait != nil && wait.isWithheld && r.journal.stopped[wait.key] {
+		r.revoke(wait)
+	}
 }
 
 // hasOnlyWaited reports whether the last step of a coroutine is a wait of its own, at which a replay can leave it.
@@ -58,17 +70,6 @@ func (f *Future) intercepts(record *Record) bool {
 		}
 	}
 	return f.isReplaced
-}
-
-// resumeLoser runs when the code awaits a future that has lost in a race.
-func (co *coroutine) resumeLoser(f *Future) {
-	if f.isRevoked {
-		message := "the code awaits " + f.String() + ", which has given its signal back, so it is replayed"
-		co.replay.fail(&Fault{Code: Invalid, Message: message, Retryable: true})
-		co.exit()
-	} else if f.co != nil {
-		co.replay.wake(f.co)
-	}
 }
 
 // waitAnew gives each replaced wait that the code needs a new step.

@@ -45,5 +45,6 @@ func (r *Replay) releaseItem(it item) {
 		}
 		entry.Spec = step.spec.encode()
 	}
+	r.rewinds.transcript.onRelease(it)
 	r.outbox.released = append(r.outbox.released, entry)
 }

@@ -78,24 +78,24 @@ type pendingSignal struct {
 	keeper *Step
 }
 
-// eachRace calls visit with the state of each running race around a step, unless that is a direct step of the race.
-func eachRace(step *Step, visit func(*block)) {
+// eachRace calls visit with each running branch of a race that is a block around the step.
+func eachRace(step *Step, visit func(branch *Step)) {
 	for inner := step.parent; inner.parent != nil; inner = inner.parent {
 		if inner.parent.spec.Kind == Race && inner.block != nil {
-			visit(inner.block)
+			visit(inner)
 		}
 	}
 }
 
 func notePendingSignal(wait *Step) {
-	eachRace(wait, func(branch *block) {
+	eachRace(wait, func(branch *Step) {
 		branch.pending = slices.DeleteFunc(branch.pending, pendingSignal.isKept)
 		branch.pending = append(branch.pending, pendingSignal{signal: wait.spec.signal()})
 	})
 }
 
 func noteKeeper(step *Step) {
-	eachRace(step, func(branch *block) {
+	eachRace(step, func(branch *Step) {
 		for i := range branch.pending {
 			pending := &branch.pending[i]
 			isSame := step.spec.Kind == Await && step.spec.signal() == pending.signal
@@ -116,9 +116,8 @@ func hasUnconfirmedSignal(race *Step) bool {
 		return false
 	}
 	return slices.ContainsFunc(race.block.open.sorted(), func(loser *Step) bool {
-		return loser.block != nil && slices.ContainsFunc(loser.block.pending, func(p pendingSignal) bool {
-			return !p.isKept()
-		})
+		// That includes a loser whose return has come too late.
+		return slices.ContainsFunc(loser.pending, func(p pendingSignal) bool { return !p.isKept() })
 	})
 }
 
@@ -145,8 +144,8 @@ func (r *Replay) confirmApplied() {
 }
 
 // returnedSignals finds the waits whose signals went back to the buffer when their branch lost a race. The journal
-// still has their results, but the code must not get a signal twice.
-func returnedSignals(records []*Record) map[string]bool {
+// still has their results, but the code must not get a signal twice. It maps each wait to its branch.
+func returnedSignals(records []*Record) map[string]string {
 	byKey, winners, inside := map[string]*Record{}, map[string]*Record{}, map[string][]*Record{}
 	for _, record := range records {
 		byKey[record.Step] = record
@@ -163,7 +162,7 @@ func returnedSignals(records []*Record) map[string]bool {
 			}
 		}
 	}
-	returned := map[string]bool{}
+	returned := map[string]string{}
 	for branch, steps := range inside {
 		if winner := winners[ParentOf(branch)]; winner == nil || winner.Step == branch {
 			continue
@@ -176,7 +175,10 @@ func returnedSignals(records []*Record) map[string]bool {
 			}
 			if spec := &record.Spec; spec.Kind == Await {
 				isUnused := spec.ReturnsSignal && spec.Key == nil && record.Error == nil && !later[spec.signal()]
-				returned[record.Step] = returned[record.Step] || isUnused
+				// An inner race may have returned the signal before.
+				if isUnused && record.Seq > 0 && len(branch) > len(returned[record.Step]) {
+					returned[record.Step] = branch
+				}
 				later[spec.signal()] = true
 			}
 		}

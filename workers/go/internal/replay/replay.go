@@ -17,7 +17,9 @@ type Definition struct {
 	// Retired has the ids of removed steps.
 	Retired    []string
 	HasSignals bool
-	Main       func(r *Replay) Outcome
+	// HasIsolatedBlocks means that no block changes a variable outside it.
+	HasIsolatedBlocks bool
+	Main              func(r *Replay) Outcome
 	// Encode converts a value to JSON. It must not panic.
 	Encode func(value any) ([]byte, error)
 	// FailingBody returns the body of an inline step that fails for good. Without a failure, the body succeeds.
@@ -93,6 +95,7 @@ type Replay struct {
 	racingLosers  set[*Future]
 	markers       map[string]*Step
 	ignored       ignoredSignals
+	rewinds       rewinds
 	// lastWaits has the newest wait that has taken a signal in each finished block of the journal.
 	lastWaits map[string]*Record
 	// continuation is the line at which the code has asked to continue as new.
@@ -122,6 +125,7 @@ func New(definition *Definition, invocation Invocation, records []*Record, optio
 func (r *Replay) newTrial(records []*Record, past *past) *Replay {
 	trial := New(r.definition, r.Invocation, records, r.options)
 	trial.isTrial, trial.monitor, trial.waitingBlocks = true, r.monitor, r.waitingBlocks
+	trial.rewinds.omitted = r.rewinds.omitted
 	trial.load()
 	trial.reenter(past)
 	return trial
@@ -133,7 +137,7 @@ func (r *Replay) load() (inner []*Record) {
 	r.journal = newJournal(r.Path, required, r.definition.Retired)
 	r.journal.noteFinishedBlocks(inner)
 	if r.definition.HasSignals {
-		r.journal.returned = returnedSignals(r.records)
+		r.omitReturned()
 	}
 	for _, key := range r.journal.orphans {
 		r.push(r.root, Entry{Action: "cancel", Step: key})
@@ -147,27 +151,42 @@ func (r *Replay) load() (inner []*Record) {
 	return inner
 }
 
-// Run delivers all received results, and returns the entries that may be sent.
-func (r *Replay) Run() []Entry {
+// Run delivers all received results, and returns the entries that may be sent. The host must go on with next, which
+// is another replay after a rewind.
+func (r *Replay) Run() (next *Replay, entries []Entry) {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
 	if r.isClosed.Load() {
-		return nil
+		return r, nil
 	}
 	defer r.monitor.watch(r.options.MaxTurn)()
-	if r.journal == nil {
-		r.verifyFinishedBlocks(r.load())
+	r.advance()
+	for next := r.rewind(); next != nil; next = r.rewind() {
+		r.handOver(next)
+		r = next
 	}
-	r.runTurns()
 	if r.Fault() == nil && !r.needsRestart {
 		r.settle()
 	}
-	entries := r.outbox.released
-	r.outbox.released = nil
+	entries, r.outbox.released = r.outbox.released, nil
 	if r.Fault() != nil || r.needsRestart {
-		return nil
+		return r, nil
 	}
-	return entries
+	return r, entries
+}
+
+// advance runs the code until it is blocked.
+func (r *Replay) advance() {
+	if r.journal == nil {
+		if r.definition.HasSignals {
+			r.rewinds.begin(r.records)
+		}
+		r.verifyFinishedBlocks(r.load())
+	}
+	r.runTurns()
+	if r.Fault() == nil && r.journal.isReplayed() {
+		r.revokeRacingLosers()
+	}
 }
 
 // HasTurn reports whether Run has something to do.
@@ -181,7 +200,7 @@ func (r *Replay) HasEnded() bool { return r.turn > 0 && r.root.block == nil }
 // IsReplayed reports whether the code has requested every recorded step.
 func (r *Replay) IsReplayed() bool { return r.journal != nil && r.journal.isReplayed() }
 
-// NeedsRestart reports whether the code has received a signal that the node has taken back. A replay omits it.
+// NeedsRestart reports whether the code has received a signal that goes back, and only a new activation can omit it.
 func (r *Replay) NeedsRestart() bool { return r.needsRestart }
 
 // Seen returns the seq of the last delivered result.
@@ -199,6 +218,10 @@ func (r *Replay) Fault() *Fault {
 func (r *Replay) Close() {
 	r.mutex.Lock()
 	defer r.mutex.Unlock()
+	r.close()
+}
+
+func (r *Replay) close() {
 	r.isClosed.Store(true)
 	r.unwind(r.root)
 	r.runCoroutines()
@@ -218,7 +241,10 @@ func (r *Replay) unwind(step *Step) {
 }
 
 // Receive queues a new result.
-func (r *Replay) Receive(result *Record) { r.receive(result, float64(result.Seq)) }
+func (r *Replay) Receive(result *Record) {
+	r.rewinds.transcript.onResult(result)
+	r.receive(result, float64(result.Seq))
+}
 
 func (r *Replay) receive(result *Record, rank float64) {
 	if !r.journal.isReplayed() {
@@ -247,7 +273,7 @@ func (r *Replay) runTurns() {
 
 func (r *Replay) runTurn() {
 	r.monitor.beginTurn(r.options.MaxTurn)
-	r.isRepeatedTurn = !r.journal.isReplayed()
+	r.isRepeatedTurn = !r.journal.isReplayed() || r.rewinds.isCatchingUp
 	if r.turn++; r.turn == 1 {
 		r.enterBlock(r.root, func() Outcome { return r.definition.Main(r) })
 	} else {
@@ -301,8 +327,8 @@ func (r *Replay) settle() {
 		r.results = nil
 	}
 	r.reviewUnhandled()
-	r.revokeRacingLosers()
 	r.release()
+	r.trimTranscript()
 	if !r.HasEnded() && r.Waiting() <= len(r.markers) {
 		r.invalid("the code waits at %s, but no step is open that could end the wait", r.lastCondition)
 	}

@@ -54,6 +54,7 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 	step := newStep(key, op.Spec, parent)
 	step.name, step.was, step.body, step.owner, step.handling = op.Name, op.Was, op.Body, co, co.handling
 	step.receipts = co.receipts
+	r.noteCall(step)
 	record := r.journal.take(key)
 	step.returnsSignal = record == nil || record.Spec.ReturnsSignal
 	if record != nil {

@@ -4,7 +4,7 @@ import "slices"
 
 // The node returns the signals of the results after an entry's seen. It cannot know of a delivered result that no code
 // has read, so those are cancelled here. A replay needs no record of that choice: the step then has the result
-// STEP_CANCELLED, which no code reads either.
+// STEP_CANCELLED, which no code reads either. If code has received the signal, a rewind follows.
 
 // noteRequest tells the blocks and coroutines around a new step what it does.
 func (r *Replay) noteRequest(step *Step) {
@@ -66,7 +66,9 @@ func (r *Replay) returnUnread(step *Step) {
 	}
 	for _, inner := range step.block.open.sorted() {
 		// An inserted wait can have moved seen past a result that is still queued.
-		if inner.isWithheld || inner.result != nil && inner.result.Seq < r.seen {
+		isLeft := inner.isWithheld || inner.result != nil && inner.result.Seq < r.seen
+		// An omitted signal goes back with the step that was stopped for it.
+		if isLeft && (!r.journal.returned[inner.key] || r.journal.stopped[inner.key]) {
 			r.revoke(inner)
 		}
 		r.returnUnread(inner)
@@ -122,7 +124,8 @@ func (r *Replay) revokeHelper(f *Future) bool {
 
 // mayRevoke is false while later steps are recorded. Entries are applied in order, so the result stands.
 func (r *Replay) mayRevoke(step *Step) bool {
-	return step.isRevocable() && step.parent.block != nil && !step.parent.isPast && r.journal.isReplayed()
+	return step.isRevocable() && step.parent.block != nil && !step.parent.isPast && r.journal.isReplayed() &&
+		!r.rewinds.kept[step.key]
 }
 
 // revoke takes back a result that no code has read. The step then waits for its second result.
@@ -139,6 +142,7 @@ func (r *Replay) revoke(step *Step) {
 
 // takeBack has the node return the signal of a revocable result.
 func (r *Replay) takeBack(step *Step) {
+	r.noteStop(stop{step: step})
 	seen := min(r.seen, step.result.Seq-1)
 	step.result, step.isDelivered, step.isWithheld, step.isStopping = nil, false, false, true
 	// The entries of a step that was finished when the replay began would be dropped.

@@ -31,9 +31,13 @@ type Step struct {
 	isRunning, isLongSleep  bool
 	// returnsSignal is false for a recorded wait whose signal the node never takes back.
 	returnsSignal bool
+	// hasReceived means that the code has read the signal of this wait, or of one inside this block.
+	hasReceived bool
 	// hasActed and signals describe the steps inside a block.
 	hasActed bool
 	signals  []string
+	// pending has the last signals of a race's branch, until a later step is recorded for certain.
+	pending []pendingSignal
 	// handling is the signal that has led to it.
 	handling *handling
 	receipts []*receipt
@@ -65,8 +69,6 @@ type block struct {
 	losers set[*Future]
 	// outcome is set while the block waits for its listeners.
 	outcome *Outcome
-	// pending has the last signals of a race's branch, until a later step is recorded for certain.
-	pending []pendingSignal
 }
 
 func newStep(key string, spec Spec, parent *Step) *Step {

@@ -170,7 +170,7 @@ func (r *Replay) listUnhandled(ending *Step, ignored []*Step) {
 		if r.unverified == nil {
 			spec.BuildID = r.options.BuildID
 		}
-		step := newStep(ending.key+"."+unhandledSignal+"@u"+Hash(wait), spec, ending)
+		step := newStep(ownKey(ending.key, unhandledSignal, wait), spec, ending)
 		if r.journal.own[step.key] == nil {
 			r.push(step, Entry{Action: "add", Step: step.key, Payload: input})
 		}
