@@ -149,7 +149,9 @@ class FailedTasks:
             self._open.add(key)
             replay.emit(pb.FunctionEntry(action="add", step=key, spec=_json.encode(listing.spec)), replay.root)
         if key in self._open and key not in replay.open and not replay.root.is_closed:
-            replay.open_internal(listing)
+            replay.open[key] = listing
+            replay.root.open_steps[key] = None
+            replay.undispatched.add(key)
 
     def _is_busy(self) -> bool:
         return any(it.kind in WORK and it.name != LISTING for it in self._replay.open.values())

@@ -141,14 +141,19 @@ class Repeat:
         self._decode_result = hints.decoder(next((get_args(it)[0] for it in options if get_origin(it) is Done), Any))
 
     async def run(self, scope: Scope) -> None:
-        number = self._replay.next_iteration(scope.key, 0)
+        number = self._next_iteration(scope.key, 0)
         output = {"done": False, "value": _json.parse(self._request.input)}
         spec = {"kind": "iteration", "source": self._request.spec["source"]}
         while not output["done"]:
             enter = partial(self._enter, output["value"])
             request = Request(scope, self._request.name, f"{scope.key}#{number}", spec, enter=enter)
-            output, number = await Step(self._replay, request), self._replay.next_iteration(scope.key, number)
+            output, number = await Step(self._replay, request), self._next_iteration(scope.key, number)
         self._replay.expect_result(scope)
+
+    def _next_iteration(self, repeat: str, previous: int) -> int:
+        if entered := self._replay.entered:
+            return entered.next_iteration(repeat, previous)
+        return previous + 1 if previous else self._replay.journal.finished_iterations.get(repeat, 1)
 
     async def _enter(self, state: Any, scope: Scope) -> None:
         self._replay.watch(scope, self._body)

@@ -86,6 +86,8 @@ class Gate:
             else:
                 is_busy |= key in competing
                 self._outbox.append(pending.entry)
+                if request:
+                    request.is_sent = True
             if request and key in self.stopping:
                 obstacles.update((key, _call(request)))
         if entries and self._queue and not self._outbox:

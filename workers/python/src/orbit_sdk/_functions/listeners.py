@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
 from functools import partial
 from itertools import takewhile
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from .. import _json
 from .._gen import worker_pb2 as pb
@@ -48,12 +48,28 @@ class Handling:
     previous: "Handling | None"
     # The key of its wait. For the result of a block, the keys of the waits in it that have taken a signal.
     keys: list[str]
+    # The names of their signals.
+    signals: set[str]
+    # The earlier signals of its listener that were still being handled when this one arrived.
+    earlier: "list[Handling]" = field(default_factory=list)
+    # True once its listener has waited again for this signal, or for an earlier one.
+    is_over: bool = False
     # The body of a scope, if it has awaited a task that has only fetched the signal.
     main_task: Task | None = None
     steps: int = 0
     sleeps: Counter[str] = field(default_factory=Counter)
     # The number of further signals without which it counts as an endless poll.
     excess: float = 0
+
+    @property
+    def round(self) -> "list[Handling]":
+        """The signals that its listener has received since it was last idle."""
+        return [*self.earlier, self]
+
+    def is_repeated_by(self, step: Request) -> bool:
+        """True if the step waits again for a signal of the round. A replay does not see the waits of a block."""
+        signal = step.spec["target"] if step.kind == "await" else None
+        return any(signal in it.signals or name_path(step.key) == it.wait for it in self.round)
 
     def is_owned_by(self, task: Task | None) -> bool:
         """True for the listener that has received the signal, and for the tasks that it has started."""
@@ -104,20 +120,21 @@ class Listeners:
         self._endings: dict[Scope, Ending] = {}
         # The name paths of the blocks that have waits. A replay does not enter the finished ones.
         self._waiting_blocks: set[str] = set()
-        self._wait_paths: set[str] = set()
+        # For each name path of waits, the newest signal, and whether that is keyed.
+        self._wait_paths: dict[str, tuple[str, bool]] = {}
         # For each block whose result is not yet delivered, the newest wait of each name path that has taken a signal.
         self._taken: defaultdict[str, dict[str, str]] = defaultdict(dict)
 
     def note_waits(self, steps: Iterable[pb.FunctionStep]) -> None:
         """Takes the steps of the finished blocks."""
         for step in steps:
-            if _json.parse(step.spec)["kind"] == "await":
-                self._note_wait(step.step)
+            if (spec := _json.parse(step.spec))["kind"] == "await" and not is_internal(step.step):
+                self._note_wait(step.step, spec)
                 if step.seq and not step.HasField("error_code"):
                     self._note_taken(step.step)
 
-    def _note_wait(self, key: str) -> None:
-        self._wait_paths.add(path := name_path(key))
+    def _note_wait(self, key: str, spec: dict[str, Any]) -> None:
+        self._wait_paths[path := name_path(key)] = spec["target"], "key" in spec
         self._waiting_blocks.update(blocks_around(path))
 
     def _note_taken(self, key: str) -> None:
@@ -134,8 +151,10 @@ class Listeners:
 
     def note_start(self, request: Request) -> None:
         request.handling = self._current
+        if request.handling and (request.kind == "await" or request.enter):
+            request.handling.is_over |= request.handling.is_repeated_by(request)
         if request.kind == "await":
-            self._note_wait(request.key)
+            self._note_wait(request.key, request.spec)
         elif request.handling:
             request.handling.add(request)
 
@@ -151,10 +170,23 @@ class Listeners:
         if is_signal or request.kind == "await":
             wait = name_path(request.key)
             keys = self._keys_of(request, result, taken)
-            self._delivered = Handling(wait, request.scope, request.task, self._replay.turn + 1, request.handling, keys)
+            self._delivered = self._new_handling(request, keys)
             self._received[wait] += not (request.task and request.task.is_main and request.scope is self._replay.root)
             self._is_signal = True
             self._replay.loop.on_resume = self._note_resume
+
+    def _new_handling(self, request: Request, keys: list[str]) -> Handling:
+        if request.kind == "await":
+            self._note_wait(request.key, request.spec)  # Another wait with its name may be for another signal.
+        waits = {key: self._wait_paths[name_path(key)] for key in keys}
+        self._replay.kept.note_delivery(request, [(key, name) for key, (name, keyed) in waits.items() if not keyed])
+        signals = {name for name, _ in waits.values()}
+        previous = request.handling
+        wait = name_path(request.key)
+        new = Handling(wait, request.scope, request.task, self._replay.turn + 1, previous, keys, signals)
+        if previous and not previous.is_over and previous.is_owned_by(request.task):
+            new.earlier = previous.round
+        return new
 
     def _note_resume(self, task: Task) -> None:
         """A task takes over the handling of the result that wakes it, unless it is in the middle of another."""

@@ -54,6 +54,8 @@ class Scope:
         self.has_returned = False
         # True if it has failed other than by a cancel. The node then returns none of its signals.
         self.has_failed = False
+        # True if a block in it has returned after it stored a signal.
+        self.has_stored = False
         # True if it has only started waits and sleeps.
         self.only_waits = True
         # For a scope or iteration, the outer state when its body began.

@@ -21,6 +21,7 @@ from .definition import Function
 from .finished_blocks import KnownBlocks, UnverifiedEffects, has_changed
 from .gate import Gate, Pending
 from .journal import SKIPPED, Journal, difference
+from .kept_signals import KeptSignals
 from .late import InsertedSteps
 from .listeners import Listeners
 from .loop import SCOPE, Loop, Scope
@@ -34,8 +35,6 @@ from .trials import Trials
 from .unread import UnreadResults
 
 IDLE_SECONDS = 300.0
-# The node keeps no more of a label.
-LABEL_LENGTH = 256
 
 
 class Replay:
@@ -70,6 +69,7 @@ class Replay:
         self.loop = Loop(task.idempotency_key, self.root, self.refuse, partial(waiting.start_timer, self))
         self.outbox: deque[pb.FunctionEntry] = deque()
         self.signals = Signals()
+        self.kept = KeptSignals(self)
         self.unread = UnreadResults(self)
         self.listeners = Listeners(self)
         self.losers = Losers(self)
@@ -103,7 +103,8 @@ class Replay:
         # The open scopes by their path of names. A sample has only the newest of each.
         self._scope_paths: Counter[str] = Counter()
         # Entries that wait until the code is blocked after the end of the replay.
-        self._held = [Pending(pb.FunctionEntry(action="cancel", step=key, seen=0)) for key in self.journal.to_cancel]
+        cancels = [*self.journal.to_cancel, *self.kept.open_markers()]
+        self._held = [Pending(pb.FunctionEntry(action="cancel", step=key, seen=0)) for key in cancels]
         if block := self.journal.open_retired_block:
             self.fail(f"the retired step {block} is still open; keep its code until it ends", "FUNCTION_DIVERGED")
 
@@ -128,6 +129,7 @@ class Replay:
     def receive(self, result: pb.FunctionStep) -> None:
         key = result.step
         self._failed_tasks.receive(result)
+        self.kept.note_result(result)
         if key in self.open or key in self.gate.stopping or key in self.signals.stopped:
             self.results.add(result)
             if request := self.open.get(key):
@@ -146,8 +148,8 @@ class Replay:
             self.verify_blocks = None
             verify()
         if self.needs_restart and self.is_mocked:
-            self.failure = Failure("FUNCTION_INVALID", "a loser has given its signal back, so the code is replayed")
-            self.failure.retryable = True
+            message = "a loser has given its signal back, so the code is replayed"
+            self.failure = Failure("FUNCTION_INVALID", message, retryable=True)
         if self.needs_full_journal or self.needs_restart:
             return
         is_first = self.turn == 0 and not self.is_trial
@@ -160,6 +162,8 @@ class Replay:
             if self.inserted.undecided:
                 self.inserted.insert_passed()
             if self.results.deliver_next():
+                if self.needs_restart:
+                    return self.advance()
                 continue
             if not self.inserted.skippable or self.inserted.awaited():
                 break
@@ -185,6 +189,7 @@ class Replay:
         self.losers.resume_awaited()
         while not self.failure and self.listeners.review():
             self.loop.run_until_blocked()
+        self.kept.review()
 
     def has_unrequested_in(self, scope: Scope) -> bool:
         return not scope.is_finished and any(key.startswith(f"{scope.key}.") for key in self.journal.unrequested)
@@ -249,11 +254,6 @@ class Replay:
         else:
             self.add(request)
 
-    def open_internal(self, request: Request) -> None:
-        """Opens an inline step that the SDK has added for itself."""
-        self.open[request.key], request.scope.open_steps[request.key] = request, None
-        self.undispatched.add(request.key)
-
     def end(self, scope: Scope, entry: pb.FunctionEntry, unhandled: Iterable[str] = ()) -> None:
         """Ends a scope or the function with this entry. The node lists the signals of the `unhandled` waits."""
         if not scope.is_closed:
@@ -261,6 +261,7 @@ class Replay:
             self.unread.give_back_in(scope, is_failure=scope.has_failed)
             if scope.has_failed:
                 self.unread.give_back_beside(scope)
+            self.kept.end(scope, entry)
             self._close_scope(scope)
             for listing in (unhandled_entry(scope, wait) for wait in dict.fromkeys(unhandled)):
                 if listing.step not in self.journal.internal:
@@ -269,12 +270,6 @@ class Replay:
             self.expect_result(scope)
             if scope.parent and scope.parent.kind == "race":
                 self.decided.add(scope.parent.key)
-
-    def next_iteration(self, repeat: str, previous: int) -> int:
-        """A repeat begins with its last finished iteration, whose result is the state."""
-        if self.entered:
-            return self.entered.next_iteration(repeat, previous)
-        return previous + 1 if previous else self.journal.finished_iterations.get(repeat, 1)
 
     def expect_result(self, scope: Scope) -> None:
         if scope.key in self.open:
@@ -332,6 +327,7 @@ class Replay:
         """The node has this step, or will have it."""
         request.scope.only_waits &= request.kind in background.WAITS
         self.signals.note_step(request)
+        self.kept.note_step(request)
 
     def _start_finished(self, request: Request) -> None:
         """Gives the code of a finished block its results again, for the sake of its outer variables."""
@@ -374,13 +370,7 @@ class Replay:
                 request.spec["excerpt"] = COLLECTED
             if self.build_id and self._is_sample_enough():
                 request.spec["build_id"] = self.build_id
-            entry = pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(request.spec))
-            if request.user_key is not None:
-                entry.label = request.user_key[:LABEL_LENGTH]
-            is_local = request.kind == "repeat" or (request.kind == "inline" and not self.is_mocked)
-            if request.input != b"null" and (not is_local or "compensate" in request.spec):
-                entry.payload = request.input
-            self.emit(entry, request.scope, request)
+            self.emit(request.add_entry(is_mocked=self.is_mocked), request.scope, request)
         self.begin(request, request.spec)
 
     def _is_sample_enough(self) -> bool:
@@ -419,6 +409,9 @@ class Replay:
         return request not in self.inserted.skippable
 
     def cancel(self, request: Request) -> None:
+        if self.kept.has_returned(request):
+            request.task = request.future = None  # It stays open, so that the end of its scope waits for its result.
+            return
         self.signals.note_stop(request)
         self.unread.discard(request)
         if request.inner:
@@ -434,7 +427,7 @@ class Replay:
         With `is_first`, it precedes all unsent entries after the step's own `add`. Its place must not depend on any
         other entry, because a replay repeats those that the node has ignored, such as the losers of a race.
         """
-        if self.is_void(request.scope):
+        if self.is_void(request.scope) or self.kept.has_returned(request):
             return None
         seen = 0 if 0 < request.revocable_seq <= self.results.seen else self.results.seen
         entry = pb.FunctionEntry(action="cancel", step=request.key, seen=seen)
@@ -455,13 +448,17 @@ class Replay:
         return True
 
     def emit(self, entry: pb.FunctionEntry, scope: Scope, request: Request | None = None) -> None:
+        self.kept.mark_in_races()
         if not self.is_void(scope):
             # Earlier code has received the results of the retired steps.
             entry.seen = max(self.results.seen, self.journal.last_retired_result)
             if request and request.kind == "await" and entry.action == "add" and is_collected(request):
                 entry.ClearField("seen")
-            follows = self.gate.cancels_before(request) if request else ()
-            self._held.append(Pending(entry, (request or scope).late_root, request, follows))
+            self.hold(entry, scope, request)
+
+    def hold(self, entry: pb.FunctionEntry, scope: Scope, request: Request | None = None) -> None:
+        follows = self.gate.cancels_before(request) if request else ()
+        self._held.append(Pending(entry, (request or scope).late_root, request, follows))
 
     def is_void(self, scope: Scope | None) -> bool:
         while scope and not scope.is_finished and scope.key not in self.decided:
@@ -489,6 +486,7 @@ class Replay:
             keys.discard(request.key)
 
     def _close_scope(self, scope: Scope) -> None:
+        self.kept.stop(scope)
         self.loop.close_scope(scope)
         self.signals.note_unread(self.unread.take(scope))
         for key in list(scope.open_steps):

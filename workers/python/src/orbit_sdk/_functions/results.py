@@ -71,6 +71,9 @@ class Results:
             return True
         if request and replay.unread.is_withheld(request) and replay.listeners.is_ending(request.scope):
             return True  # The end of the scope gives the signal back.
+        if request and replay.kept.has_missed(request, result):
+            replay.needs_restart = True
+            return True
         # The code may yet leave older results behind. But the node must not take back a signal that it has received.
         if not (is_early or is_inserted) or (request and request.kind in ("await", *BLOCKS)):
             self.seen = max(self.seen, result.seq)

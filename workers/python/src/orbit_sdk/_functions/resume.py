@@ -16,6 +16,7 @@ from .current import CURRENT_FUNCTION
 from .definition import Function
 from .finished_blocks import KnownBlocks, blocks_without_waits, split_journal
 from .journal import BLOCKS
+from .kept_signals import without_returned
 from .names import name_path
 from .replay import Replay
 from .trials import Trials
@@ -34,7 +35,8 @@ class _Resumption:
         self, function: Function[Any, Any], task: pb.Task, steps: Sequence[pb.FunctionStep], *, is_sampled: bool
     ) -> None:
         self._function, self._task, self._is_sampled = function, task, is_sampled
-        self._steps, self._inner = split_journal(steps)
+        self._steps, inner = split_journal(steps)
+        self._inner = without_returned(inner, self._steps)
         self._entered: KnownBlocks | None = None
         self.replay = replay = self._new_replay(Trials(self._begin_trial, len(self._steps)))
         if function._uses.lists["signals"]:

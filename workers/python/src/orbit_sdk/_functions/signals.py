@@ -6,6 +6,7 @@ has recorded.
 
 import logging
 from collections.abc import Iterable
+from itertools import dropwhile
 
 from .. import _json
 from .._gen import worker_pb2 as pb
@@ -32,10 +33,10 @@ class Signals:
         # The waits whose signal had no effect.
         self._unused: dict[str, Request] = {}
         # True once the node has shown that it returns the signals of this run.
-        self._node_returns = False
+        self.node_returns = False
 
     def note_step(self, request: Request) -> None:
-        self._node_returns |= "returns_signal" in (request.recorded or ())
+        self.node_returns |= "returns_signal" in (request.recorded or ())
         if request.kind != "await":
             self._received.pop(request.scope.key, None)
 
@@ -51,7 +52,7 @@ class Signals:
 
     def note_result(self, result: pb.FunctionStep, request: Request | None) -> None:
         """Takes each result in its turn. `request` is None if the code no longer waits for it."""
-        self._node_returns |= result.is_revocable
+        self.node_returns |= result.is_revocable
         stopped = self.stopped.pop(result.step, None)
         if result.seq and not result.HasField("error_code"):
             if stopped:
@@ -78,7 +79,7 @@ class Signals:
         while scope and not scope.has_failed:
             scope = scope.parent
         is_stopped = scope is None or (wait.cancel_entry is not None and "key" not in wait.spec)
-        return is_stopped and ("returns_signal" in wait.recorded if wait.recorded else self._node_returns)
+        return is_stopped and ("returns_signal" in wait.recorded if wait.recorded else self.node_returns)
 
 
 def unhandled_entry(scope: Scope, wait: str) -> pb.FunctionEntry:
@@ -103,8 +104,7 @@ def is_competing(wait: Request) -> bool:
 def is_collected(wait: Request) -> bool:
     """A race may stop a branch just after it has stored a signal outside. That signal must not arrive again.
 
-    Only the innermost branch counts, or the losers of an inner race would keep their signals.
+    Only the code that awaits the wait, or its race, counts. An inner block may never pass its signal on.
     """
-    scopes = list(wait.scope.chain())
-    races = [index for index, scope in enumerate(scopes) if index and scope.kind == "race"]
-    return bool(races) and any(scope.may_collect for scope in scopes[: races[0]])
+    owner, *outer = dropwhile(lambda it: it.kind == "race", wait.scope.chain())
+    return any(it.kind == "race" for it in outer) and owner.may_collect

@@ -22,6 +22,8 @@ if TYPE_CHECKING:
 
 T_co = TypeVar("T_co", covariant=True)
 
+# The node keeps no more of a label.
+LABEL_LENGTH = 256
 UNKNOWN_LINE = "an unknown line"
 # Ends the `source` of a late step that a run has passed. The node refuses a field that it does not know.
 LATE_MARK = " (late)"
@@ -86,6 +88,8 @@ class Request:
     is_skipped: bool = False
     # True once the code no longer waits for it.
     is_forgotten: bool = False
+    # True once its `add` is in the outbox.
+    is_sent: bool = False
     # The spec in the journal.
     recorded: dict[str, Any] | None = None
     is_timer: bool = False
@@ -124,6 +128,15 @@ class Request:
     def late_root(self) -> str | None:
         """The key of the innermost late step: this one, or a block around it. In a new block, that block decides."""
         return self.key if self.late and not self.scope.is_new else self.scope.late_root
+
+    def add_entry(self, *, is_mocked: bool) -> pb.FunctionEntry:
+        entry = pb.FunctionEntry(action="add", step=self.key, spec=_json.encode(self.spec))
+        if self.user_key is not None:
+            entry.label = self.user_key[:LABEL_LENGTH]
+        is_local = self.kind == "repeat" or (self.kind == "inline" and not is_mocked)
+        if self.input != b"null" and (not is_local or "compensate" in self.spec):
+            entry.payload = self.input
+        return entry
 
     def __str__(self) -> str:
         return f"step {self.key or self.name} at {self.spec['source'].removesuffix(LATE_MARK)}"

@@ -85,6 +85,7 @@ class UnreadResults:
         """Precedes the entry that cancels the block."""
         self.give_back_in(block)
         self._cancel_losers_in(block)
+        self._replay.kept.stop(block)
 
     def _cancel_losers_in(self, stopped: Scope) -> None:
         """A loser can take a signal while an action of its block is being sent. The stop would not return that."""
