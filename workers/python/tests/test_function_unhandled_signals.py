@@ -4,18 +4,18 @@ import asyncio
 from contextlib import suppress
 
 import pytest
-from function_support import unhandled
+from function_support import event, unhandled
 from orbit_sdk import api
 from test_function_listeners import CLOSE, on, settle
-from test_function_signals import A, B
+from test_function_signals import A, B, C, first_of
 
 
 async def run(app, code, signals, worker=None):
     """Sends the signals and `close` while no worker runs. Returns the result, and the payloads that are listed."""
-    await app.run_until("main.close@1", code, A, B, CLOSE)
+    await app.run_until("main.close@1", code, A, B, C, CLOSE)
     for name, payload in [*signals, ("close", 0)]:
         await app.execution.signal(name, payload)
-    return await app.resume(code, A, B, CLOSE, worker=worker), await unhandled(app.execution)
+    return await app.resume(code, A, B, C, CLOSE, worker=worker), await unhandled(app.execution)
 
 
 @pytest.mark.parametrize("declined", [[500], list(range(500, 620))], ids=["one", "many"])
@@ -193,3 +193,120 @@ async def test_loop_that_the_signal_of_the_main_code_has_started_is_not_listed(a
         await ctx.now()
 
     assert await run(app, code, [("b", 7)]) == (None, [])
+
+
+def approval(ctx):
+    return ctx.wait_for_signal("approval", A)
+
+
+async def charge_if_approved(ctx):
+    while True:
+        cents = await job(ctx)
+        await approval(ctx)
+        await ctx.step("charge", abs, cents)
+
+
+async def store_if_approved(ctx):
+    approved = []
+    while True:
+        cents = await job_of_race(ctx)
+        if await asyncio.wait_for(ctx.wait_for_signal("approval", A), 3600):
+            approved.append(cents)
+
+
+async def act_if_approved(ctx):
+    while True:
+        await job(ctx)
+        await ctx.race("answer", approval(ctx), ctx.sleep("day", "1d"))
+        await ctx.step("charge", abs, 1)
+
+
+async def approve_in_a_scope(ctx):
+    async def handle():
+        await approval(ctx)
+        await ctx.step("charge", abs, 1)
+
+    while True:
+        await job(ctx)
+        await ctx.scope("handle", handle)
+
+
+@pytest.mark.parametrize("end", ["return", "continue"])
+@pytest.mark.parametrize(
+    ("listen", "second_wait"),
+    [
+        (charge_if_approved, "approval@2"),
+        (store_if_approved, "approval@2"),
+        (act_if_approved, "answer@2.approval@1"),
+        (approve_in_a_scope, "handle@2.approval@1"),
+    ],
+)
+async def test_handler_that_waits_for_another_signal_is_listed(app, either, listen, second_wait, end):
+    async with app.serve(with_background(listen, end=end), A, B, CLOSE, worker=either):
+        execution = await app.start()
+        for name, payload in [("b", 6), ("a", 1), ("b", 7)]:
+            await execution.signal(name, payload)
+        await event(execution, "StepAdded", f"main.{second_wait}")
+        await execution.signal("close", 0)
+        await execution.result()
+    assert await unhandled(execution) == [7]
+
+
+async def test_task_that_waits_for_another_signal_is_listed(app, either):
+    async def listen(ctx):
+        async def handle(cents):
+            await approval(ctx)
+            await ctx.step("charge", abs, cents)
+
+        while True:
+            asyncio.create_task(handle(await job(ctx)))
+
+    assert await run(app, with_background(listen), [("b", 6), ("b", 7)], either) == (None, [6, 7])
+
+
+async def test_all_signals_of_an_unfinished_round_are_listed(app):
+    async def listen(ctx):
+        while True:
+            cents = await job(ctx) + await approval(ctx)
+            await ctx.wait_for_signal("release", C)
+            await ctx.step("charge", abs, cents)
+
+    assert await run(app, with_background(listen), [("b", 7), ("a", 1)]) == (None, [1, 7])
+
+
+async def alternate(ctx):
+    state = {}
+    while True:
+        reason = await ctx.wait_for_signal("pause", B)
+        state["paused"] = reason
+        await ctx.publish("paused", True)
+        await ctx.wait_for_signal("resume", A)
+        state["paused"] = None
+        await ctx.publish("paused", False)
+
+
+async def dispatch(ctx):
+    while True:
+        first = await ctx.race("next", job(ctx), approval(ctx))
+        await ctx.step("charge", abs, first.value)
+
+
+async def dispatch_natively(ctx):
+    while True:
+        await ctx.step("charge", abs, await first_of([job(ctx), approval(ctx)]))
+
+
+async def listen_after_start(ctx):
+    await job(ctx)
+    while True:
+        await ctx.step("charge", abs, await approval(ctx))
+
+
+@pytest.mark.parametrize("signals", ["b", "ba", "bab"])
+@pytest.mark.parametrize("listen", [alternate, dispatch, dispatch_natively, listen_after_start])
+async def test_idle_listener_of_several_signals_is_not_listed(app, listen, signals):
+    assert await run(app, with_background(listen), [(it, 7) for it in signals]) == (None, [])
+
+
+async def test_handler_that_has_got_its_approval_is_not_listed(app, either):
+    assert await run(app, with_background(charge_if_approved), [("b", 7), ("a", 1)], either) == (None, [])

@@ -1,7 +1,8 @@
 """Finds the signals whose handling the end of a scope cuts short, so that the node lists them as open items.
 
-A task that has taken on a signal is still handling it, whatever it is blocked on, unless it is *idle*: it waits for a
-signal, or it is a consumer that is back where it gets its work. Nor does a task count that the code has given up.
+A task that has taken on a signal is still handling it, whatever it is blocked on, unless it is *idle*: it is back at
+a wait for a signal that it has received, it waits for another signal and has no `remaining_work`, or it is a consumer
+that is back where it gets its work. Nor does a task count that the code has given up.
 """
 
 import asyncio
@@ -12,7 +13,8 @@ from typing import TYPE_CHECKING, Any
 from .captured import frames_of
 from .loop import Gather, RacedGather, Scope, Task
 from .names import name_path
-from .step import Request
+from .remaining_work import has_work
+from .step import LIBRARY_MODULES, Request
 
 if TYPE_CHECKING:
     from .listeners import Handling
@@ -43,7 +45,7 @@ def unfinished_waits(replay: "Replay", scope: Scope, is_in_background: Callable[
             excused.update(it for it in graph.tasks_below(task) if it.handling is task.handling)
     for task in handlers:
         if task not in excused and (handling := task.interrupted or task.handling):
-            yield from handling.keys
+            yield from (key for it in handling.round for key in it.keys)
             if is_at_queue(task.woken_at):
                 yield from _backlog(handling, tasks)
 
@@ -82,7 +84,13 @@ class _WaitGraph:
         return [it for it in self._below(task) if isinstance(it, Task)]
 
     def is_idle(self, task: Task) -> bool:
-        return any(_is_listening(it) if isinstance(it, Request) else _is_idle_consumer(it) for it in self._below(task))
+        tasks = self.tasks_below(task)
+        if any(map(_is_idle_consumer, tasks)):
+            return True
+        waits = [it for it in self._below(task) if isinstance(it, Request) and _is_listening(it)]
+        if not waits or not task.handling or any(map(task.handling.is_repeated_by, waits)):
+            return bool(waits)
+        return not any(map(_has_remaining_work, tasks))
 
     def _below(self, task: Task) -> Iterator[Task | Request]:
         seen: set[int] = set()
@@ -116,6 +124,18 @@ def _is_listening(request: Request) -> bool:
     """A keyed wait that follows another signal expects an answer for that one."""
     is_answer = "key" in request.spec and request.handling and request.handling.wait != name_path(request.key)
     return bool(request.revocable_seq) or (request.kind == "await" and not is_answer)
+
+
+def _has_remaining_work(task: Task) -> bool:
+    origins = iter(task.woken_at)
+    for frame in frames_of(task.get_coro()):
+        code, offset = next(origins, (None, None))
+        if code is not frame.f_code or offset != frame.f_lasti:
+            origins = iter(())  # The inner frames have begun since.
+            is_own = not frame.f_globals.get("__name__", "").startswith(LIBRARY_MODULES)
+            if is_own and has_work(frame, offset if code is frame.f_code else None):
+                return True
+    return False
 
 
 def _is_idle_consumer(task: Task) -> bool:
