@@ -97,6 +97,32 @@ func ExampleRace() {
 	// Output: approved by Grace
 }
 
+func ExampleSelect() {
+	deposit, limit := orbit.SignalRef[int]("deposit"), time.Duration(0)
+	remind := func(context.Context, string) (bool, error) { return true, nil }
+	pay := func(execution *orbit.Execution) {
+		if err := execution.Signal(context.Background(), "deposit", 300); err != nil {
+			log.Panic(err)
+		}
+	}
+	show(func(worker *orbit.Worker) orbit.Dependency {
+		return orbit.Function(worker, "collect", "1.0.0", func(f *orbit.Flow, customer string) (total int, _ error) {
+			first := orbit.Go(f, func(f *orbit.Flow) (int, error) {
+				cents, err := orbit.Wait(f, "deposit", deposit).Get()
+				total += cents
+				return cents, err
+			})
+			if orbit.Select(f, first, f.Sleep("limit", limit)) != first {
+				orbit.Step(f, "remind", remind, customer).Get()
+				cents, _ := orbit.Wait(f, "late_deposit", deposit).Get()
+				total += cents
+			}
+			return total, nil
+		}, orbit.Uses(deposit))
+	}, "collect", "Ada", pay)
+	// Output: 300
+}
+
 func ExampleAll() {
 	show(func(worker *orbit.Worker) orbit.Dependency {
 		return orbit.Function(worker, "chorus", "1.0.0", func(f *orbit.Flow, words []string) ([]string, error) {
