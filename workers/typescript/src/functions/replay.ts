@@ -55,6 +55,7 @@ export class Replay {
   readonly outbox = new Outbox(this);
   readonly looseEnds = new LooseEnds(this);
   readonly signals = new UnusedSignals(this);
+  readonly outerState = new OuterState();
   readonly stored = new StoredSignals(this);
   readonly unhandled = new UnhandledSignals(this);
   readonly listeners = new Listeners(this);
@@ -91,7 +92,6 @@ export class Replay {
   #trials?: Trials;
   /** It takes all turns before the code starts. */
   #pendingTrial?: BlockTrial;
-  readonly #outerState = new OuterState();
   #inTurn = false;
 
   constructor(
@@ -200,7 +200,7 @@ export class Replay {
       this.inserted.decide(trials ? (step) => trials.hasPassed(step) : (this.options.hasPassed ?? isPrompt));
     const block = this.journal.openRetiredBlock;
     if (block) this.diverged(`the retired step ${block} is still open; keep its code until it ends`);
-    const overlap = this.#retiredOverlaps.open ?? (this.#outerState.isWritten && this.#retiredOverlaps.past);
+    const overlap = this.#retiredOverlaps.open ?? (this.outerState.isWritten && this.#retiredOverlaps.past);
     if (overlap) this.diverged(overlap);
     const isLive = (): boolean => !(this.failure || this.hasTurn || this.needsRestart);
     if (this.journal.isReplayed && !this.options.isTrial) {
@@ -259,7 +259,7 @@ export class Replay {
     const step = Object.assign(new Step(key, spec, parent), { was: options.was, name, inline });
     const record = this.journal.take(key);
     const recorded = record && specOf(record);
-    this.#outerState.onRequest(parent);
+    this.outerState.onRequest(parent);
     this.stored.onRequest(step, { isRecorded: !!recorded });
     if (recorded) {
       step.isSkipped = recorded.digest === SKIPPED && options.late !== undefined;
@@ -268,7 +268,7 @@ export class Replay {
     } else {
       spec.source ??= this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
       const { buildId } = this.options;
-      if (buildId && !this.unverified) spec.build_id = this.#outerState.mayChange ? UNSAMPLED + buildId : buildId;
+      if (buildId && !this.unverified) spec.build_id = this.outerState.mayChange ? UNSAMPLED + buildId : buildId;
       // The limit may have been higher when a step was recorded.
       if (payload) withinLimit("input", payload, this.invocation.maxPayloadBytes);
       step.isNew = true;
@@ -323,7 +323,7 @@ export class Replay {
   enter(step: Step, body: () => unknown, source: unknown = body): void {
     if (this.failure) return;
     this.open.enter(step);
-    if (step.parent) this.#outerState.onEnter(step, source);
+    if (step.parent) this.outerState.onEnter(step, source);
     const onUncaught = (error: unknown): void => {
       if (declaredFailure(error)) return this.looseEnds.onRejection(step, error as object);
       if (!step.isPast) this.warn(`the code left an error uncaught: ${describe(error)}`);
@@ -337,7 +337,7 @@ export class Replay {
         );
       });
     });
-    if (step.parent && step.isNew && this.#outerState.mayChange) this.outbox.preventSample();
+    if (step.parent && step.isNew && this.outerState.mayChange) this.outbox.preventSample();
   }
 
   /** Cancels a step for the code. */
@@ -457,7 +457,7 @@ export class Replay {
     this.unverified = trial.unverified();
     const [omitted, passed] = [trial.omitted(), trial.passed()];
     if (this.options.isSampled)
-      this.needsFullJournal = !!(this.unverified ?? passed) || trial.replay.#outerState.mayChange;
+      this.needsFullJournal = !!(this.unverified ?? passed) || trial.replay.outerState.mayChange;
     else if (omitted) this.diverged(omittedEffect(omitted));
     else if (passed) this.diverged(passedStep(passed));
     else if (trial.matchesJournal) this.#reenter(trial.reentry);

@@ -43,15 +43,15 @@ export class StoredSignals {
   }
 
   onDelivery(step: Step, { error, isRevocable }: StepRecord): void {
-    const { spec, parent } = step;
-    const isSignal = spec.kind === "await" && isRevocable;
+    const { spec } = step;
+    const isSignal = spec.kind === "await" && isRevocable && !step.keepsSignal;
     if (error || !(isSignal || step.received)) return;
     for (const block of isSignal ? blocksAround(step) : []) {
       block.received ??= new Set();
       // A keyed signal cannot go back.
       if (spec.key === undefined) block.received.add(spec.target!);
     }
-    if (step.mayBeStored && parent) noteStored(step);
+    if (this.#mayBeStored(step)) noteStored(step);
   }
 
   /** Call it before the entry that returns from the block, or continues as new. */
@@ -59,9 +59,11 @@ export class StoredSignals {
     for (const inner of [...(block.block?.open ?? [])]) this.onStop(inner);
     const result = block.parent?.spec.kind === "race" ? block.parent : block;
     // The node may stop a branch as soon as its code has this result.
-    const isUrgent = !!block.received && result.mayBeStored && blocksAround(result).some(isRace);
+    const isUrgent = !!block.received && this.#mayBeStored(result) && blocksAround(result).some(isRace);
+    // Only a block around it can yet be stopped. That of an iteration is its `repeat`.
+    const isNested = !!result.parent?.parent;
     if (isUrgent) noteStored(result);
-    if (isUrgent || (block.mayHaveStoredSignal && block.parent?.parent)) this.#mark(block);
+    if (isUrgent || (block.mayHaveStoredSignal && isNested)) this.#mark(block);
   }
 
   /** Call it before the entry that stops the block. */
@@ -79,6 +81,11 @@ export class StoredSignals {
       for (const wait of step.takers ?? []) this.replay.unhandled.list(step.parent!, wait);
     }
     return true;
+  }
+
+  /** The helpers that have requested steps since then may have removed the doubt. */
+  #mayBeStored(step: Step): boolean {
+    return step.mayBeStored && this.replay.outerState.mayChange;
   }
 
   /** A marker would also keep the signals that the code has not received, so those go back first. */
