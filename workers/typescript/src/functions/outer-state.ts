@@ -31,7 +31,7 @@ export class OuterState {
 
   /** Call it while the code of the block requests a step. */
   onRequest({ code }: Step): void {
-    if (!code || this.#hasChangingCode || contextHelpers(code, "block").length === 0) return;
+    if (typeof code !== "function" || this.#hasChangingCode || contextHelpers(code, "block").length === 0) return;
     for (const { place, name } of callingHelpers().reverse()) {
       this.#helpers.set(name, true);
       if (this.#places.has(place)) continue;
