@@ -88,7 +88,7 @@ class _Generator:
         return replace(program, body=(*program.body, self._statement(Form.STEP, 0)))
 
     def with_collector(self, program: Program) -> Program:
-        if self._random.random() >= 0.1:
+        if self._random.random() >= 0.15:
             return program
         collector = Statement(self._random.choice(COLLECTORS), next(self._ids))
         return replace(program, body=self._insert(program.body, collector))

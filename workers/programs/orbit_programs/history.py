@@ -8,6 +8,9 @@ from typing import Any
 
 Event = Mapping[str, Any]
 
+SDK_STATEMENT = 0
+"""The statement of a wait that an SDK adds for itself. Such a wait must return its signal."""
+
 
 @dataclass
 class Take:
@@ -73,7 +76,7 @@ def read_runs(events: Sequence[Event]) -> list[Run]:
                 runs[-1].added_ms[name] = event["timestamp_ms"]
             case "SignalConsumed":
                 taking[step] = runs[-1].signals[event["signal_seq"]]
-                taking[step].takes.append(Take(int(re.sub(r"\D", "", name)), added[step], event["seq"]))
+                taking[step].takes.append(Take(int(re.sub(r"\D", "", name) or SDK_STATEMENT), added[step], event["seq"]))
             case "SignalReturned":
                 runs[-1].signals[event["signal_seq"]].takes[-1].end = event["seq"]
             case "StepSucceeded" if step in taking:

@@ -145,7 +145,7 @@ class _Interpreter:
                 return v + self._report(it, label)
             case Form.SELECT | Form.SELECT_SCOPES | Form.SELECT_NATIVE | Form.SELECT_NO_CANCEL | Form.SELECT_HELPERS:
                 return v + self._report(it, label)
-            case Form.COLLECT | Form.DEPOSIT | Form.DEADLINE:
+            case Form.COLLECT | Form.DEPOSIT | Form.DEPOSIT_CANCEL | Form.DEPOSIT_RACE | Form.DEADLINE:
                 return v + sum(self._report(it, f"{label}.{n}") for n in range(self._count(it, label)))
             case Form.COUNT:
                 return self._count_votes(it, v, label)

@@ -7,7 +7,7 @@ passed over no older one. A report of a count must have the signals before the r
 from collections.abc import Iterator
 from math import inf
 
-from .history import Arrival, Run
+from .history import SDK_STATEMENT, Arrival, Run
 from .interpreter import Action, Expectation
 from .observation import Observation
 from .program import CONCURRENT_FORMS, WINDOW_MS, Form, Program, walk
@@ -39,6 +39,7 @@ def _passed_over(run: Run, action: Action, payload: int, concurrent: set[int]) -
     names = (taken.name,) if it.form is Form.SELECT_GROUP else it.signals
     for older in run.signals.values():
         takes = [take for take in older.takes if take.start < run.reports[action.label]]
+        takes = [take for take in takes if take.statement != SDK_STATEMENT]
         rivals = [take for take in takes if take.statement != it.id or it.id in concurrent or not take.is_returned]
         is_free = all(take.end < taken.takes[-1].added for take in rivals)
         if older.seq < taken.seq and older.name in names and is_free:

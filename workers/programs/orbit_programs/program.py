@@ -47,6 +47,8 @@ class Form(StrEnum):
     SELECT_GROUP = auto()
     COLLECT = auto()
     DEPOSIT = auto()
+    DEPOSIT_CANCEL = auto()
+    DEPOSIT_RACE = auto()
     COUNT = auto()
     DEADLINE = auto()
     WATCH = auto()
@@ -83,8 +85,8 @@ class Form(StrEnum):
 CHARGES = (Form.STEP, Form.CALL, Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.CAMEL_CASE)
 QUOTES = (Form.TYPED_STEP, Form.TYPED_CALL, Form.UNTYPED_STEP)
 SELECTS = tuple(form for form in Form if form.startswith("select"))
-COLLECTORS = (Form.COLLECT, Form.DEPOSIT)
-"""Branches that lose a race after they have stored signals outside, directly or through a method."""
+COLLECTORS = (Form.COLLECT, Form.DEPOSIT, Form.DEPOSIT_CANCEL, Form.DEPOSIT_RACE)
+"""Scopes that lose a race or are cancelled, after they have stored signals outside, directly or through a method."""
 LAST_LISTENERS = (Form.FLAG, Form.TALLY, Form.GUARD, Form.STALL)
 """Listeners without steps, at the end of the body. The code reads a flag before its last sleep, and a tally after it.
 A guard declines signals during that sleep, and a stall blocks for ever after its first."""
@@ -94,8 +96,7 @@ REPEATED = (Form.LOOP, Form.REPEAT, Form.FAN_OUT, Form.AS_COMPLETED)
 OWN_SIGNALS = {
     Form.GATE: "go",
     Form.MALFORMED_WAIT: "dated",
-    Form.COLLECT: "item",
-    Form.DEPOSIT: "item",
+    **dict.fromkeys(COLLECTORS, "item"),
     Form.COUNT: "vote",
     Form.DEADLINE: "bid",
 }

@@ -8,6 +8,7 @@ from math import inf
 
 from . import edits
 from .generator import Case
+from .history import SDK_STATEMENT
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
 from .order import misordered
@@ -178,7 +179,7 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     # The code gets an error in place of a malformed signal.
     valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
     malformed = len(seen.consumed_signals) - len(valid)
-    forms = {it.id: it.form for it in case.program.statements()}
+    forms = {SDK_STATEMENT: Form.WAIT} | {it.id: it.form for it in case.program.statements()}
     received = {payload for _, payload in _received(expected, seen)} | set(seen.listed_signals)
     received |= {payload for id, payload in valid if forms[id] in LAST_LISTENERS and forms[id] is not Form.STALL}
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
