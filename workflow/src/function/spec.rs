@@ -165,6 +165,11 @@ impl StepSpec {
         self.kind == AddedKind::Value && self.digest == "skipped"
     }
 
+    /// True for a clock reading by code that is handling a signal.
+    pub(crate) fn is_read_by_handler(&self) -> bool {
+        self.kind == AddedKind::Value && self.excerpt == "handler"
+    }
+
     /// The time at which a sleep ends, or a wait times out.
     pub(crate) fn due_ms(&self, started_at_ms: u64) -> Option<u64> {
         match self.kind {

@@ -287,8 +287,9 @@ impl RunState {
                 let due = spec.due_ms(unit.started_at_ms).and_then(|at_ms| self.tables.position_of_time(at_ms));
                 Some(due.unwrap_or(own))
             }
-            // A clock reading follows all that has happened before the time that it shows.
-            AddedKind::Value if !spec.is_skipped() && !is_internal(step) => Some(own),
+            // A clock reading follows all that has happened before the time that it shows. But later signals must not
+            // overtake one whose handler reads the clock.
+            AddedKind::Value if !spec.is_skipped() && !spec.is_read_by_handler() && !is_internal(step) => Some(own),
             AddedKind::Task | AddedKind::Inline | AddedKind::Workflow | AddedKind::Signal => Some(own),
             AddedKind::Race => self.held_position(&self.tables.winner(self, step)?.1),
             AddedKind::Value

@@ -155,6 +155,16 @@ fn clock_reading_follows_the_signals_before_it() {
 }
 
 #[test]
+fn signal_does_not_overtake_a_handler_that_reads_the_clock() {
+    let now = r#"{"kind":"value","excerpt":"handler"}"#;
+    let mut run = with_two_signals();
+    run.signal("go", "1").signal("go", "2").signal("close", "3");
+    run.request(&[("close@1", CLOSE), ("vote@1", VOTE)]).request(&[("now@1", now)]);
+    run.request(&[("vote@2", VOTE)]).request(&[("now@2", now)]).request(&[("vote@3", VOTE)]);
+    assert_eq!(run.received(), ["vote@1", "now@1", "vote@2", "now@2", "close@1"]);
+}
+
+#[test]
 fn journal_shows_a_held_result_as_open() {
     let mut run = activated();
     run.request(&[("a@1", TASK)]).signal("go", "1").succeed("main.a@1", "0");
