@@ -53,6 +53,8 @@ class Observation:
     """The signals that have gone back to the buffer after a listener has received them."""
     listed_signals: list[int] = field(default_factory=list)
     """The signals that the SDK has reported as unhandled."""
+    doubled_signals: list[int] = field(default_factory=list)
+    """The listed signals that have also gone back to the buffer."""
     open_items: list[int] = field(default_factory=list)
     """The signals that a block has taken before a further step, and that the node lists because it was stopped."""
     stranded_signals: list[int] = field(default_factory=list)
@@ -117,6 +119,22 @@ def _listed_signals(events: Sequence[Event]) -> Iterator[Any]:
             yield outputs.get(event["output"])
 
 
+def _doubled_signals(events: Sequence[Event]) -> Iterator[Any]:
+    outputs: dict[str, Any] = {}
+    listed: set[str] = set()
+    returned: set[str] = set()
+    for event in (*events, {"type": "WorkflowCreated"}):
+        if event["type"] == "WorkflowCreated":
+            yield from (outputs.get(wait) for wait in sorted(listed & returned))
+            listed, returned = set(), set()
+        elif event["type"] == "SignalReturned":
+            returned.add(event["step"])
+        elif event["type"] == "StepSucceeded" and name_of(event) == UNHANDLED:
+            listed.add(event["output"])
+        elif event["type"] == "StepSucceeded":
+            outputs[event["step"]] = event.get("output")
+
+
 def _open_items(events: Sequence[Event]) -> Iterator[tuple[int, bool]]:
     """Each payload, and whether it is stranded."""
     # For each wait, its payload and the steps that were added after it.
@@ -164,6 +182,7 @@ def read_history(events: Sequence[Event]) -> Observation:
         consumed_signals=[(signal.takes[-1].statement, signal.payload) for signal in consumed],
         forgotten_flags=[payload for payload in _forgotten_flags(events) if payload not in listed],
         listed_signals=listed,
+        doubled_signals=list(_doubled_signals(events)),
         redelivered_signals=list(_redelivered_signals(runs)),
         open_items=[payload for payload, _ in open_items],
         stranded_signals=[payload for payload, is_stranded in open_items if is_stranded],

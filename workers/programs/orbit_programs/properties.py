@@ -176,6 +176,8 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
         yield Violation(Kind.LOST_SIGNAL, f"{payload} has only set a variable, and is not listed")
     for payload in seen.redelivered_signals:
         yield Violation(Kind.WRONG_SIGNAL, f"{payload} has reached a listener, and also the next run")
+    for payload in seen.doubled_signals:
+        yield Violation(Kind.NEEDLESS_ITEM, f"{payload} is listed, and has also gone back to the buffer")
     # The code gets an error in place of a malformed signal.
     valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
     malformed = len(seen.consumed_signals) - len(valid)

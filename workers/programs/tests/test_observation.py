@@ -55,6 +55,16 @@ def test_flag_that_is_released_after_its_read_must_be_listed():
     assert (seen.forgotten_flags, seen.listed_signals) == ([], [1000])
 
 
+def test_listed_signal_is_doubled_if_its_wait_has_returned_it_in_that_run():
+    def doubled(*lines):
+        return read(*START, *taken("main.wait1@1"), *lines).doubled_signals
+
+    listing = 'StepSucceeded main.unhandled_signal@g1  output="main.wait1@1"'
+    returned = "SignalReturned main.wait1@1 signal_seq=3"
+    assert doubled(returned, listing) == doubled(listing, returned, "WorkflowCreated run=2") == [1000]
+    assert doubled(listing) == doubled(returned, *START, *taken("main.wait1@1"), listing) == []
+
+
 def test_flag_stays_consumed_behind_a_late_one_that_a_step_has_followed():
     def forgotten(*lines):
         last = ("SignalConsumed main.flag1@2 signal_seq=4", "StepSucceeded main.flag1@2  output=1001")

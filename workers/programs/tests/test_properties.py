@@ -106,6 +106,12 @@ def test_signal_is_listed_only_if_its_handler_may_be_unfinished():
     assert (kinds(tally, seen), kinds(tally, listed)) == (set(), {Kind.NEEDLESS_ITEM})
 
 
+def test_listed_signal_does_not_reach_a_later_wait():
+    code = program(statement("stall", 1))
+    seen = completed(1, accepted_signals=1, consumed_signals=[(1, 5000)], listed_signals=[5000])
+    assert kinds(code, replace(seen, doubled_signals=[5000])) == {Kind.NEEDLESS_ITEM}
+
+
 def test_open_item_is_a_loss_unless_concurrent_code_can_explain_it():
     def is_lost(form):
         code = program(statement("race", 1, [], [statement(form, 2, [statement("wait", 3)])]))

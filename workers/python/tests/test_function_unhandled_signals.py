@@ -310,3 +310,25 @@ async def test_idle_listener_of_several_signals_is_not_listed(app, listen, signa
 
 async def test_handler_that_has_got_its_approval_is_not_listed(app, either):
     assert await run(app, with_background(charge_if_approved), [("b", 7), ("a", 1)], either) == (None, [])
+
+
+@pytest.mark.parametrize("has_rival", [False, True], ids=["at the end", "for a later wait"])
+async def test_signal_that_a_loser_gives_back_is_not_listed(app, either, has_rival):
+    async def code(first, ctx):
+        async def take(signal):
+            return await ctx.wait_for_signal(signal.name, signal)
+
+        if ctx.run == 2:
+            return [first, await take(B)]
+        tasks = [asyncio.create_task(take(it)) for it in (A, B)]
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        await ctx.wait_for_signal("close", CLOSE)
+        if has_rival:
+            await ctx.wait_for_signal("again", B)
+        ctx.continue_as_new(done.pop().result())
+
+    await app.run_until("main.b@1", code, A, B, CLOSE)
+    for name, payload in [("a", 1), ("b", 7), ("b", 8), ("close", 0)]:
+        await app.execution.signal(name, payload)
+    assert await app.resume(code, A, B, CLOSE, worker=either) == [1, 8 if has_rival else 7]
+    assert await unhandled(app.execution) == []

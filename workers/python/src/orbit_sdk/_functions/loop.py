@@ -64,6 +64,8 @@ class Scope:
         self.body: object = None
         self.tasks: dict[Task, None] = {}
         self.open_steps: dict[str, None] = {}
+        # The keys of its waits whose signals a loser has given back to the buffer.
+        self.given_back: set[str] = set()
         # The source line of each step that was created but not yet awaited.
         self.unawaited: dict[str, str] = {}
         self.counts: dict[str, int] = {}

@@ -149,6 +149,7 @@ class Losers:
         """Precedes the entry that ends the scope. `UnreadResults` does the same for a task that is only a step."""
         for taken in self._taken:
             if taken.wait.scope is scope and taken.is_unused and not step_of(taken.holder):
+                scope.given_back.add(taken.wait.key)
                 self._replay.emit_cancel(taken.wait)
 
     def _is_abandoned(self, wait: Request) -> bool:
@@ -164,6 +165,7 @@ class Losers:
         self._finished[wait] = holder
         holder.stall_gathers()
         replay.unread.discard(wait)
+        wait.scope.given_back.add(wait.key)
         wait.cancel_entry = replay.emit_cancel(wait, is_first=True)
         wait.future = holder.reopen()
         wait.future.add_done_callback(lambda future: self._stop_if_cancelled(wait, future))

@@ -263,7 +263,9 @@ class Replay:
                 self.unread.give_back_beside(scope)
             self.kept.end(scope, entry)
             self._close_scope(scope)
-            for listing in (unhandled_entry(scope, wait) for wait in dict.fromkeys(unhandled)):
+            # A signal that goes back reaches a later wait, so it is not listed.
+            consumed = (wait for wait in dict.fromkeys(unhandled) if wait not in scope.given_back)
+            for listing in (unhandled_entry(scope, wait) for wait in consumed):
                 if listing.step not in self.journal.internal:
                     self.emit(listing, scope)
             self.emit(entry, scope)
