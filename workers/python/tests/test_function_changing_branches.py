@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from functools import partial
 
 import pytest
-from function_support import event
+from function_support import event, unhandled
 from orbit_sdk import api
 from orbit_sdk._functions.outer_writes import may_write_outside
 from test_function_signals import A, B, park
@@ -169,3 +169,42 @@ async def test_signal_that_a_listeners_block_has_stored_does_not_reach_the_next_
     await app.execution.signal("a", 100)
     await app.execution.signal("a", 1)
     assert await app.resume(code, A, B, worker=either) == [100, 1]
+
+
+async def take(ctx):
+    return await ctx.wait_for_signal("item", A)
+
+
+LOSERS = {
+    "wait": lambda ctx: asyncio.create_task(ctx.wait_for_signal("item", A)),
+    "helper": lambda ctx: asyncio.create_task(take(ctx)),
+    "group": lambda ctx: asyncio.gather(ctx.wait_for_signal("item", A), asyncio.Event().wait()),
+}
+
+
+@pytest.mark.parametrize("early", [[], [1]], ids=["waiting", "with a signal"])
+@pytest.mark.parametrize("loser", LOSERS)
+async def test_loser_in_a_changing_branch_is_replaced_or_has_its_signal_listed(app, either, loser, early):
+    lose = LOSERS[loser]
+
+    async def code(_, ctx):
+        items = []
+
+        async def work():
+            tasks = [lose(ctx), asyncio.create_task(ctx.sleep("round", 0.001))]
+            await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+            await ctx.wait_for_signal("ready", B)
+            items.append(await ctx.wait_for_signal("next", A))
+
+        await ctx.race("block", ctx.scope("work", work), ctx.sleep("day", "1d"))
+        return items
+
+    async with app.serve(code, A, B, worker=either):
+        execution = await app.start()
+        await event(execution, "StepAdded", "main.block@1.work@1.ready@1")
+        for payload in early:
+            await execution.signal("a", payload)
+        await execution.signal("b", 0)
+        await event(execution, "StepAdded", "main.block@1.work@1.next@1")
+        await execution.signal("a", 2)
+        assert (await execution.result(), await unhandled(execution)) == ([2], early)

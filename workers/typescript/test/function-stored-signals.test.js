@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
+import { branchMayStoreSignal, isDoneAtNextWait } from "../dist/src/functions/source-text.js";
 import { signalRef } from "../dist/src/index.js";
 import { eventOf, sharedNode } from "./function-support.js";
 import { deferred, orbit, version } from "./support.js";
@@ -41,6 +42,12 @@ async function play(execution) {
   await execution.signal("item", 2);
   return await outcomeOf(execution);
 }
+
+const LOSERS = {
+  wait: (ctx) => ctx.waitForSignal("item", item),
+  helper: take,
+  group: (ctx) => Promise.all([ctx.waitForSignal("item", item), ctx.waitForSignal("close", close)]),
+};
 
 const HANDLED = [[1], 2, 0];
 const LISTED = [[1], 2, 1];
@@ -167,6 +174,30 @@ for (const [mode, options] of Object.entries(WORKERS)) {
     });
   }
 
+  for (const [name, lose] of Object.entries(LOSERS)) {
+    for (const isEarly of [false, true]) {
+      const outcome = isEarly ? "has its signal listed" : "leaves the signal to a later wait";
+      test(`a losing ${name} in a branch that stores signals ${outcome}, ${mode}`, LIMIT, async (t) => {
+        const execution = await start(t, options, async (_, ctx) => {
+          const items = [];
+          const work = async () => {
+            await Promise.race([lose(ctx), ctx.sleep("round", 1)]);
+            await ctx.waitForSignal("ready", other);
+            items.push(await ctx.waitForSignal("next", item));
+          };
+          await ctx.race("block", { work, day: () => hold(ctx) });
+          return [items];
+        });
+        await eventOf(execution, "StepAdded", "main.block@1.work@1.ready@1");
+        if (isEarly) await execution.signal("item", 1);
+        await execution.signal("other");
+        await eventOf(execution, "StepAdded", "main.block@1.work@1.next@1");
+        await execution.signal("item", 2);
+        assert.deepEqual(await outcomeOf(execution), [[2], Number(isEarly)]);
+      });
+    }
+  }
+
   test(`the signals in the buffer keep their order when a scope keeps its own, ${mode}`, LIMIT, async (t) => {
     const execution = await start(t, options, async (_, ctx) => {
       const items = [];
@@ -185,6 +216,16 @@ for (const [mode, options] of Object.entries(WORKERS)) {
     assert.deepEqual(await outcomeOf(execution), [[1, 2], [3, 4], 0]);
   });
 }
+
+test("each variable of a declaration belongs to its function", () => {
+  const mayStore = (start) => branchMayStoreSignal(`async (ctx) => { ${start}; got = await ctx.waitForSignal(); }`, []);
+  const own = ["let a, got", "let a = [1, 2],\n got = 0", "var a, { b } = {}, got", "let a = () => { let b, c; }, got"];
+  const outer = ["let a = [1, got]", "let a = 1\n a++, got = 0", "let got, alias = cart; alias.total = got"];
+  assert.deepEqual(own.filter(mayStore), []);
+  assert.deepEqual(outer.filter(mayStore), outer);
+  const listener = "let a, got; got = await ctx.waitForSignal(); await ctx.waitForSignal(); state.last = got;";
+  assert.equal(isDoneAtNextWait(listener, { isFirst: false }), false);
+});
 
 function direct(ctx) {
   return ctx.race("next", { item: () => ctx.waitForSignal("wait", item), day: () => ctx.sleep("day", "1d") });

@@ -3,6 +3,8 @@
 // The later wait replaces that of the loser, which is cancelled. The loser does not notice: it waits anew, in another
 // step, if the code awaits it again. The recorded STEP_CANCELLED puts a replay into the same state. `UnusedSignals`
 // cancels the waits that are members of a race themselves, and this module those inside helpers and blocks.
+//
+// In a branch that may store signals, one that a loser has received cannot go back. It becomes an open item.
 import type { Strand } from "./promise-graph.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
@@ -36,6 +38,12 @@ const isInLoser = (step: Step): boolean => step.chain().some(isAbandoned);
 /** The node can stop the branch of a race at any moment, and would then leave an unused signal in it. */
 const isInRace = (step: Step): boolean => step.chain().some(({ spec }) => spec.kind === "race");
 
+/** It is in a branch that may store signals, so the node takes back none that it has released to the code. */
+const isInStoringBranch = (wait: Step): boolean => wait.keepsSignal && isInRace(wait);
+
+/** False for a wait that an older node or worker has recorded. */
+export const isReplaceable = (wait: Step): boolean => !wait.keepsSignal || isInStoringBranch(wait);
+
 export class Losers {
   /** A promise or a block has lost a race. */
   exist = false;
@@ -43,6 +51,8 @@ export class Losers {
   #taken: { wait: Step; turn: number }[] = [];
   /** The waits in a branch of `ctx.race` that have lost a native race, and then taken a signal. */
   readonly #unread: Step[] = [];
+  /** Those of them whose signal cannot go back. */
+  #kept: Step[] = [];
   #replaced: Step[] = [];
   /** The waits whose signal a loser may have put into an outer variable. */
   #stored: Step[] = [];
@@ -62,7 +72,9 @@ export class Losers {
   intercepts(step: Step, { error, isRevocable }: StepRecord): boolean {
     if (step.spec.kind !== "await" || step.isCancelled) return false;
     if (isRevocable && step.isLoser && isInRace(step)) this.#unread.push(step);
-    if (isRevocable) this.#onSignal(step);
+    const isKept = !error && !isRevocable && isInStoringBranch(step);
+    if (isKept && step.isLoser) this.#kept.push(step);
+    if (isRevocable || isKept) this.#onSignal(step);
     step.isReplaced = error?.code === "STEP_CANCELLED" && step.chain().some((it) => it.isLoser || helperOf(it));
     if (step.isReplaced) this.#replaced.push(step);
     return step.isReplaced;
@@ -86,6 +98,7 @@ export class Losers {
   review(): void {
     const { open, signals } = this.replay;
     for (const wait of this.#unread.splice(0)) signals.revoke(wait, "first");
+    this.#kept = this.#kept.filter((wait) => wait.parent!.block && isAbandoned(wait));
     if (!this.exist) {
       const first = this.#taken.findIndex(({ wait }) => isGathered(wait));
       return void this.#taken.splice(0, first < 0 ? Infinity : first);
@@ -96,7 +109,7 @@ export class Losers {
       rivals.find((it) => it.spec.target === spec.target && it.spec.digest === spec.digest && it.turn > turn);
     this.#taken = this.#taken.filter(({ wait }) => isUnused(wait) || isGathered(wait));
     for (const { wait } of this.#taken) {
-      if (!isUnused(wait) || (!rivalOf(wait) && !isInRace(wait))) continue;
+      if (!mayGoBack(wait) || (!rivalOf(wait) && !isInRace(wait))) continue;
       if (isGathered(wait)) this.#stall(wait);
       this.#finished.push(wait);
       // In a replay, the helper is still pending.
@@ -105,7 +118,7 @@ export class Losers {
       signals.takeBack(wait, "first");
     }
     for (const wait of waits) {
-      if (!wait.keepsSignal && !wait.isStopping && isInLoser(wait) && rivalOf(wait)) signals.cancel(wait, "first");
+      if (isReplaceable(wait) && !wait.isStopping && isInLoser(wait) && rivalOf(wait)) signals.cancel(wait, "first");
     }
   }
 
@@ -116,7 +129,7 @@ export class Losers {
         const isSame = it.name === name && it.spec.target === spec.target && it.spec.digest === spec.digest;
         return isSame && it.turn > turn && it.listeners > 0 && !isInLoser(it);
       });
-    this.#stored = this.#stored.filter(isUnused);
+    this.#stored = this.#stored.filter(mayGoBack);
     const index = this.#stored.findIndex(hasRival);
     return index < 0 ? undefined : this.#stored.splice(index, 1)[0];
   }
@@ -124,7 +137,15 @@ export class Losers {
   /** Call it before the entry that ends the block. */
   onEnd(block: Step): void {
     for (const { wait } of this.#taken) {
-      if (wait.parent === block && !block.isPast && isUnused(wait)) this.replay.signals.takeBack(wait);
+      if (wait.parent === block && !block.isPast && mayGoBack(wait)) this.replay.signals.takeBack(wait);
+    }
+  }
+
+  /** Lists the unused signals that cannot go back. The node itself does that for a block that is stopped or fails. */
+  onReturn(block: Step): void {
+    const unused = [...this.#kept.filter(isAbandoned), ...this.#taken.map(({ wait }) => wait).filter(isUnused)];
+    for (const wait of unused) {
+      if (wait.parent === block && !wait.result?.isRevocable) this.replay.unhandled.list(block, wait.key);
     }
   }
 
@@ -146,7 +167,7 @@ export class Losers {
     const { open, signals } = this.replay;
     const group = pendingGroupOf(wait)!;
     if (helperOf(wait) !== group) this.#stalled.set(wait, group);
-    for (const other of open.filter((it) => it.spec.kind === "await" && !it.isStopping && !it.keepsSignal)) {
+    for (const other of open.filter((it) => it.spec.kind === "await" && !it.isStopping && isReplaceable(it))) {
       if (!other.hasResult && dependentsOf(other).includes(group)) signals.cancel(other, "first");
     }
   }
@@ -166,12 +187,21 @@ export class Losers {
 /** True if the helper has ended with the signal, and nothing reads its result. */
 function isUnused(wait: Step): boolean {
   const helper = helperOf(wait);
-  if (!wait.parent!.block || !wait.result?.isRevocable || !helper?.isAbandoned) return false;
+  if (!holdsSignal(wait) || !helper?.isAbandoned) return false;
   return helper.loss!.isSettled || isGathered(wait);
 }
 
+function mayGoBack(wait: Step): boolean {
+  return !!wait.result?.isRevocable && isUnused(wait);
+}
+
 function isGathered(wait: Step): boolean {
-  return !!wait.parent!.block && !!wait.result?.isRevocable && !!pendingGroupOf(wait);
+  return holdsSignal(wait) && !!pendingGroupOf(wait);
+}
+
+function holdsSignal(wait: Step): boolean {
+  const { parent, result } = wait;
+  return !!parent!.block && !!result && (!!result.isRevocable || (!result.error && isInStoringBranch(wait)));
 }
 
 /** True if the code between the wait and the race may change an outer variable. */

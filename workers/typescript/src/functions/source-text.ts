@@ -8,6 +8,7 @@ const LOOKBEHIND_CHARS = 200;
 const LITERAL = /\/\/.*|\/\*[^]*?\*\/|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\[^])*`/g;
 const NAME = /[\w$]+/g;
 const VARIABLES = /\b(?:const|let|var)\s*([\w$]+|\{[^}]*\}|\[[^\]]*\])/;
+const NEXT_VARIABLE = /^,\s*(?=[{[]|[\w$]+\s*[=,;:}\n])/;
 const PARAMETERS = /([\w$]+|\([^()]*\))\s*=>|\b(?:function[\s\w$]*|catch\s*)(\([^()]*\))/;
 const DECLARATION = new RegExp(`${VARIABLES.source}|${PARAMETERS.source}`, "g");
 const PLACE = String.raw`(?<![\w$.])([\w$]+)(?:\.#?[\w$]+|\[[^\]]*\])*`;
@@ -97,7 +98,8 @@ export function contextHelpers(code: unknown, role: "block" | "helper"): string[
  * True for a listener that has nothing left to do for a signal when it reaches its next wait. It carries no variable
  * over a wait. It either only switches state, as between `pause` and `resume`, or its first signal starts an endless loop.
  */
-export function isDoneAtNextWait(text: string, { isFirst }: { isFirst: boolean }): boolean {
+export function isDoneAtNextWait(source: string, { isFirst }: { isFirst: boolean }): boolean {
+  const text = withSingleDeclarations(source);
   const [first, ...laterWaits] = [...text.matchAll(WAIT)].map(({ index }) => index);
   const carriesVariable = (index: number): boolean => {
     const later = new Set(text.slice(index).match(/(?<![\w$]|[^.]\.)[\w$]+/g));
@@ -130,7 +132,7 @@ function analyse(code: unknown, role: "block" | "helper"): Analysis {
   const cached = analyses[role].get(source);
   if (cached) return cached;
   // A compiler turns the call of an import into `(0, module.name)(…)`.
-  const text = withoutBodies(withoutLiterals(source))
+  const text = withSingleDeclarations(withoutBodies(withoutLiterals(source)))
     .replace(/\(0, [\w$]+\.([\w$]+)\)/g, "$1")
     .replace(/\.\.\./g, " ")
     .replace(/\s*\??\.(?=[#\w$])/g, ".")
@@ -222,6 +224,21 @@ export function closingBracket(text: string, start: number): number {
     else if (")]}".includes(text[index]!) && --depth === 0) return index;
   }
   return text.length;
+}
+
+/** Turns `let a = 1, b` into `let a = 1; let b`. In doubt, a declaration ends with its line. */
+function withSingleDeclarations(text: string): string {
+  const commas = new Set<number>();
+  for (const { index } of text.matchAll(new RegExp(VARIABLES, "g"))) {
+    for (let end = index; end < text.length && !";)]}\n".includes(text[end]!); end++) {
+      if ("([{".includes(text[end]!)) end = closingBracket(text, end);
+      const gap = text[end] === "," && NEXT_VARIABLE.exec(text.slice(end))?.[0];
+      if (!gap) continue;
+      commas.add(end);
+      end += gap.length - 1;
+    }
+  }
+  return text.replace(/,/g, (comma, index: number) => (commas.has(index) ? "; let " : comma));
 }
 
 /** The bodies of inline steps are not part of a replay. The arguments after them are. */

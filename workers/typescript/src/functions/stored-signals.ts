@@ -56,6 +56,7 @@ export class StoredSignals {
 
   /** Call it before the entry that returns from the block, or continues as new. */
   onReturn(block: Step): void {
+    this.replay.losers.onReturn(block);
     for (const inner of [...(block.block?.open ?? [])]) this.onStop(inner);
     const result = block.parent?.spec.kind === "race" ? block.parent : block;
     // The node may stop a branch as soon as its code has this result.

@@ -4,7 +4,7 @@
 // awaits, or of a wait that has lost a native race, so those are cancelled here. A replay needs no record of that
 // choice: the step then has the result STEP_CANCELLED, which nothing awaits either.
 import { BLOCKS } from "./journal.js";
-import { isAbandoned } from "./losers.js";
+import { isAbandoned, isReplaceable } from "./losers.js";
 import type { Position } from "./outbox.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
@@ -24,7 +24,7 @@ export class UnusedSignals {
     for (let block = step.parent; block; block = block.parent) {
       for (const other of block.block?.ignored ?? []) {
         const isSame = other.spec.target === target && other.spec.digest === digest;
-        if (isSame && other.isLoser && !other.keepsSignal) this.#rivals.push([other, step]);
+        if (isSame && other.isLoser && isReplaceable(other)) this.#rivals.push([other, step]);
       }
     }
   }

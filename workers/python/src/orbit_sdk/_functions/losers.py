@@ -2,6 +2,8 @@
 
 The later wait replaces that of the loser, which is cancelled. The loser does not notice: it waits anew, in another
 step, if the code awaits it again. The recorded STEP_CANCELLED puts a replay into the same state.
+
+In a branch that may change outer state, a signal that a loser has received cannot go back. It becomes an open item.
 """
 
 import asyncio
@@ -13,6 +15,7 @@ from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .loop import Scope, Task
 from .outer_writes import may_write_when_resumed
+from .signals import is_collected
 from .step import Request, step_of
 
 if TYPE_CHECKING:
@@ -72,7 +75,7 @@ class Losers:
         if result.error_code == "STEP_CANCELLED" and any(it.has_lost for it in request.lineage()):
             self._replaced.append(request)
             return True
-        if request.revocable_seq:
+        if request.revocable_seq or (not result.HasField("error_code") and is_collected(request)):
             self._note_signal(request)
         return False
 
@@ -83,7 +86,7 @@ class Losers:
         if not (holder := loser or member):
             return
         if any(may_write_when_resumed(it.get_coro()) for it in tasks[: tasks.index(holder) + 1]):
-            self._stored += [wait] if loser else []
+            self._stored += [wait] if loser and wait.revocable_seq else []
             return
         # This signal may complete a `gather`, and so pass the earlier ones on to the loser.
         for taken in [it for it in self._taken if loser and it.is_gathered and loser in it.wait.lineage()]:
@@ -124,12 +127,13 @@ class Losers:
         losing = [it for it in waits if loser_around(it)]
         rivals = [it for it in waits if it not in losing]
         self._taken = [it for it in self._taken if it.is_unused or it.is_gathered]
-        for taken in [it for it in self._taken if it.is_unused]:
+        for taken in [it for it in self._taken if it.is_unused and it.wait.revocable_seq]:
             # The node can stop the branch of a race at any moment, and would then leave the signal in it.
             if _rival_of(taken.wait, rivals) or any(it.kind == "race" for it in taken.wait.scope.chain()):
                 self._take_back(taken)
         for wait in losing:
-            if _rival_of(wait, rivals) and (not wait.recorded or "returns_signal" in wait.recorded):
+            is_replaceable = not wait.recorded or "returns_signal" in wait.recorded or is_collected(wait)
+            if is_replaceable and _rival_of(wait, rivals):
                 wait.cancel_entry = replay.emit_cancel(wait, is_first=True)
 
     def find_overlooked(self) -> Request | None:
@@ -147,10 +151,17 @@ class Losers:
 
     def give_back_in(self, scope: Scope) -> None:
         """Precedes the entry that ends the scope. `UnreadResults` does the same for a task that is only a step."""
-        for taken in self._taken:
-            if taken.wait.scope is scope and taken.is_unused and not step_of(taken.holder):
+        for taken in self._unused_in(scope):
+            if taken.wait.revocable_seq and not step_of(taken.holder):
                 scope.given_back.add(taken.wait.key)
                 self._replay.emit_cancel(taken.wait)
+
+    def kept_in(self, scope: Scope) -> list[str]:
+        """The keys of the waits whose signals no code has used, and that cannot go back."""
+        return [it.wait.key for it in self._unused_in(scope) if not it.wait.revocable_seq]
+
+    def _unused_in(self, scope: Scope) -> list[_Taken]:
+        return [it for it in self._taken if it.wait.scope is scope and it.is_unused]
 
     def _is_abandoned(self, wait: Request) -> bool:
         holder = self._finished.get(wait)

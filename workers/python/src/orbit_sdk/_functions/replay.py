@@ -261,6 +261,8 @@ class Replay:
             self.unread.give_back_in(scope, is_failure=scope.has_failed)
             if scope.has_failed:
                 self.unread.give_back_beside(scope)
+            else:
+                unhandled = [*unhandled, *self.losers.kept_in(scope)]
             self.kept.end(scope, entry)
             self._close_scope(scope)
             # A signal that goes back reaches a later wait, so it is not listed.
