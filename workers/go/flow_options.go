@@ -158,7 +158,7 @@ func CorrelationKey(key string) Option {
 	return Option{"CorrelationKey", []replay.Kind{replay.Await}, func(s *settings) { s.Spec.Key = &key }}
 }
 
-// ExecutionID is the id of the execution that [Launch] starts.
+// ExecutionID is the id of the execution that [Launch] starts. If it is taken, the step fails with EXECUTION_EXISTS.
 func ExecutionID(id string) Option {
 	return Option{"ExecutionID", []replay.Kind{replay.Inline}, func(s *settings) { s.executionID = id }}
 }

@@ -128,6 +128,22 @@ async def test_started_execution_outlives_its_starter(app, either):
     assert ids[1] == f"{app.name}-second"
 
 
+async def test_start_fails_if_its_id_belongs_to_an_older_execution(app, either):
+    @either.function(f"{app.name}_child")
+    async def child(cents: int, ctx) -> int:
+        return cents
+
+    async def code(_, ctx):
+        await ctx.start("child", child, 1, id=f"{app.name}-child")
+        try:
+            return await ctx.start("child", child, 1, id=f"{app.name}-child")
+        except StepFailed as error:
+            return error.code
+
+    async with app.serve(code, child, worker=either):
+        assert await result(await app.start()) == "EXECUTION_EXISTS"
+
+
 async def test_cancelled_bodies_that_hold_all_slots_are_reported(app, monkeypatch):
     monkeypatch.setattr("orbit_sdk._functions.slots.STALL_SECONDS", 0)
     started, release = threading.Event(), threading.Event()

@@ -90,6 +90,15 @@ const { start } = sharedWorker(node, [go, tagged], {
     await ctx.sleep("pause", 1);
     return ids;
   },
+  async starts_twice({ ctx, definitions }) {
+    await ctx.start("audit", definitions.child, 1, { id: "twice" });
+    return ctx.start("audit", definitions.child, 1, { id: "twice" }).catch((error) => error.code);
+  },
+});
+
+test("a start fails if its id belongs to an older execution", async () => {
+  await (await start("child")).cancel();
+  assert.equal(await (await start("starts_twice", null)).result(), "EXECUTION_EXISTS");
 });
 
 test("each run gets its own generated defaults, keeps them in a replay, and deploys again", async () => {

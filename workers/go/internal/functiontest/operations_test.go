@@ -90,6 +90,23 @@ func TestChildrenLaunchesAndSentSignals(t *testing.T) {
 	run{t, node.Client.Execution(id)}.wantResult(9)
 }
 
+func TestALaunchFailsIfItsIDBelongsToAnOlderExecution(t *testing.T) {
+	x := newFixture(t)
+	worker := orbit.NewWorker(node.Address, orbit.WorkerOptions{})
+	child := orbit.Function(worker, x.name+"-child", "1.0.0", func(_ *flow, n int) (int, error) { return n, nil })
+	x.serve(worker, orbit.Function(worker, x.name, "1.0.0", func(f *flow, n int) (int, error) {
+		id := orbit.ExecutionID(x.name + "-child")
+		if _, err := orbit.Launch(f, "child", child, 0, id).Get(); err != nil {
+			return 0, err
+		}
+		if _, err := orbit.Launch(f, "child", child, 0, id).Get(); strings.Contains(fmt.Sprint(err), "exists already") {
+			return n, nil
+		}
+		return 0, nil
+	}, orbit.Uses(child)))
+	x.start(21).wantResult(21)
+}
+
 func TestRepliesAndKeyedSignals(t *testing.T) {
 	x, verdict := newFixture(t), orbit.KeyedSignalRef[int]("verdict")
 	r := x.launch(func(f *flow, _ int) (int, error) {

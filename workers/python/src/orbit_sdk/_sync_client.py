@@ -8,6 +8,7 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, overload
 
+from . import _start
 from ._blobs.transfer import Blobs
 from ._client import Client
 from ._execution import Execution
@@ -167,6 +168,15 @@ class SyncClient:
     def start_and_wait(self, *arguments: Any, **options: Any) -> Any:
         """Starts an execution and returns its output. Raises `ExecutionFailed`, or `TimeoutError` after `timeout`."""
         return self._loop.run(lambda: self._async.start_and_wait(*arguments, **options))
+
+    def _start_for_step(self, workflow: str, input: Any, *, idempotent: bool, **options: Unpack[StartOptions]) -> bool:
+        """True if the request has created the execution."""
+
+        async def start() -> bool:
+            request = _start.start_request(workflow, await self._async._payloads.encode(input), options)
+            return (await _start.send(self._async._rpc, request, options, idempotent=idempotent)).created
+
+        return self._loop.run(start)
 
     deploy = _blocking(Client.deploy)
     start = _starting(Client.start)

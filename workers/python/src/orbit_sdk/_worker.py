@@ -260,7 +260,7 @@ class Worker:
             self.__emit_replay,
             has_tasks=bool(self._handlers),
             parking=self.__parking,
-            start_execution=client.start,
+            start_execution=client._start_for_step,
         )
         connection = Connection(self._transport, self._hello(), session, self._session_file, runner.start, self._emit)
         connection.start()

@@ -1,6 +1,6 @@
 // Inline steps whose bodies call the node's API with the worker's credentials.
 import { Failure, OrbitError } from "../errors.js";
-import type { Failover } from "../failover.js";
+import { type Failover, TRANSIENT } from "../failover.js";
 import { OrbitService } from "../gen/orbit/api/v1/orbit_pb.js";
 import type { Handler } from "../task.js";
 import type { Target } from "./definition.js";
@@ -11,7 +11,6 @@ import { hash } from "./spec.js";
 const api = OrbitService.method;
 /** Keeps the ids in a chain of starts within their limit. */
 const PARENT_ID_CHARS = 100;
-const TRANSIENT = ["NO_LEADER", "OVERLOADED", "OUTCOME_UNKNOWN", "UNAVAILABLE", "DEADLINE_EXCEEDED", "INTERNAL"];
 
 /** The default id of the execution that this step starts. */
 export function startedId({ invocation: { executionId, run, seed } }: Replay, step: string): string {
@@ -20,19 +19,28 @@ export function startedId({ invocation: { executionId, run, seed } }: Replay, st
 
 /** A repeated start with the same id and input has no further effect. */
 export function startBody(replay: Replay, target: Target, input: string, id?: string): Handler<unknown, unknown> {
-  return async (_, { stepId, signal, traceparent }) => {
+  return async (_, { stepId, attempt, redelivery, signal, traceparent }) => {
     const executionId = id ?? startedId(replay, stepId);
     const request = { workflow: target.name, version: target.version, executionId, input: Buffer.from(input) };
-    await send(replay, (nodes) => nodes.call(api.startExecution, request, { signal, traceparent }));
+    // Only the first request can tell the step's own execution from an older one, so only the step repeats it.
+    const mustCreate = id !== undefined && attempt === 1 && !redelivery;
+    const { created } = await send(replay, (nodes) =>
+      nodes.call(api.startExecution, request, { signal, traceparent }, { idempotent: !mustCreate }),
+    );
+    if (mustCreate && !created) {
+      const advice = "choose another id, or delete that execution";
+      const message = `execution ${id} exists already, so nothing was started; ${advice}`;
+      throw new Failure("EXECUTION_EXISTS", { message, retryable: false });
+    }
     return executionId;
   };
 }
 
-async function send(replay: Replay, request: (nodes: Failover) => Promise<unknown>): Promise<void> {
+async function send<T>(replay: Replay, request: (nodes: Failover) => Promise<T>): Promise<T> {
   try {
-    await request(replay.options.nodes!());
+    return await request(replay.options.nodes!());
   } catch (error) {
-    if (!(error instanceof OrbitError) || TRANSIENT.includes(error.code)) throw error;
+    if (!(error instanceof OrbitError) || TRANSIENT.has(error.code)) throw error;
     throw new Failure(error.code, { message: error.message, retryable: false });
   }
 }

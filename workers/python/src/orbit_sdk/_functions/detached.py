@@ -18,9 +18,15 @@ def start(
     # Every attempt has the same id, so the execution starts once.
     suffix = f"-{name}-{digest(ctx.idempotency_key)[:16]}"
     id: str = arguments["id"] or ctx.execution_id[: MAX_ID_CHARACTERS - len(suffix)] + suffix
+    # Only the first request can tell the step's own execution from an older one, so only the step repeats it.
+    must_create = bool(arguments["id"]) and ctx.attempt == 1 and not ctx.redelivery
+    options = {"id": id, "version": version, "traceparent": ctx.traceparent, "idempotent": not must_create}
     try:
-        start_execution(arguments["workflow"], arguments["input"], id=id, version=version, traceparent=ctx.traceparent)
+        created = start_execution(arguments["workflow"], arguments["input"], **options)
     except OrbitError as error:
         is_transient = error.code in RETRIED_CODES
         raise Failure(error.code, error.message, retryable=is_transient, unknown=is_transient) from None
+    if must_create and not created:
+        message = f"execution {id} exists already, so nothing was started; choose another id, or delete that execution"
+        raise Failure("EXECUTION_EXISTS", message, retryable=False)
     return id
