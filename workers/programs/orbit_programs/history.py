@@ -76,14 +76,17 @@ def read_runs(events: Sequence[Event]) -> list[Run]:
                 runs[-1].added_ms[name] = event["timestamp_ms"]
             case "SignalConsumed":
                 taking[step] = runs[-1].signals[event["signal_seq"]]
-                taking[step].takes.append(Take(int(re.sub(r"\D", "", name) or SDK_STATEMENT), added[step], event["seq"]))
+                taking[step].takes.append(
+                    Take(int(re.sub(r"\D", "", name) or SDK_STATEMENT), added[step], event["seq"])
+                )
             case "SignalReturned":
                 runs[-1].signals[event["signal_seq"]].takes[-1].end = event["seq"]
             case "StepSucceeded" if step in taking:
                 taking.pop(step).payload = event["output"]
             case "StepSucceeded" if name.startswith("report"):
                 runs[-1].reports[event["output"]["label"]] = event["seq"]
-            case "StepSucceeded":
+            # A listener's clock readings have a key, and must not hide the one from which a deadline derives.
+            case "StepSucceeded" if ".now@k" not in step:
                 runs[-1].results[name] = event
     return runs
 

@@ -67,6 +67,36 @@ async def test_listener_gets_the_signals_before_a_timer(app, resume, publishes):
     assert await resume(code) == [1, 2, 3]
 
 
+@pytest.mark.parametrize("form", ["listener", "scope", "task", "main_task"])
+async def test_no_signal_overtakes_a_handler_that_reads_the_clock(app, resume, form):
+    async def code(_, ctx):
+        items = []
+
+        async def handle(item):
+            await ctx.now()
+            items.append(item)
+
+        async def loop():
+            while True:
+                handler = handle(await ctx.wait_for_signal("a", A))
+                if form == "task":
+                    asyncio.create_task(handler)
+                else:
+                    await handler
+
+        if form == "main_task":
+            while (item := await durable(ctx, ctx.wait_for_signal("a", A), ctx.wait_for_signal("b", B))) < 4:
+                asyncio.create_task(handle(item))
+        else:
+            asyncio.create_task(ctx.scope("listener", loop) if form == "scope" else loop())
+            await ctx.wait_for_signal("b", B)
+        return list(items)
+
+    await leave(app, code)
+    await send(app, "aaab")
+    assert await resume(code) == [1, 2, 3]
+
+
 @pytest.mark.parametrize("race", [durable, native])
 async def test_only_timely_signals_win_against_a_deadline(app, resume, race):
     async def code(_, ctx):

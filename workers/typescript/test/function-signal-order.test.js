@@ -64,6 +64,34 @@ const closeFirst = (race) => (ctx) =>
   collect(() => race(ctx, { close: () => ctx.waitForSignal("close", b), a: () => ctx.waitForSignal("a", a) }));
 
 for (const [mode, options] of Object.entries({ live: {}, replayed: { maxIdleFunctions: 0 } })) {
+  for (const form of ["listener", "scope", "task", "main task"]) {
+    test(`no signal overtakes a handler that reads the clock: ${mode}, ${form}`, async (t) => {
+      const execution = await leave(t, options, async (ctx) => {
+        const items = [];
+        async function handle(item) {
+          await ctx.now();
+          items.push(item);
+        }
+        async function loop() {
+          for (;;) {
+            const handler = handle(await ctx.waitForSignal("a", a));
+            if (form !== "task") await handler;
+          }
+        }
+        if (form === "main task") {
+          const branches = { a: () => ctx.waitForSignal("a", a), b: () => ctx.waitForSignal("b", b) };
+          for (let item; (item = await races.durable(ctx, branches)) < 4;) void handle(item);
+        } else {
+          void (form === "scope" ? ctx.scope("listener", loop) : loop());
+          await ctx.waitForSignal("b", b);
+        }
+        return [...items];
+      });
+      await execution.send("aaab");
+      assert.deepEqual(await execution.finish(), [1, 2, 3]);
+    });
+  }
+
   for (const publishes of [false, true]) {
     test(`a listener gets the signals before a timer: ${mode}, publishes ${publishes}`, async (t) => {
       const code = listenDuring((ctx) => ctx.sleep("window", "2s"), publishes);

@@ -159,6 +159,42 @@ func TestACloseOvertakesNoItem(t *testing.T) {
 	}
 }
 
+func TestACloseOvertakesNoHandlerThatReadsTheClock(t *testing.T) {
+	for _, form := range []string{"listener", "scope", "task"} {
+		code := func(f *flow, _ int) (int, error) {
+			digits := 0
+			loop := func(f *flow) (int, error) {
+				for {
+					n, _ := orbit.Wait(f, "item", note).Get()
+					handle := func(f *flow) (int, error) {
+						f.Now()
+						digits = 10*digits + n
+						return 0, nil
+					}
+					if form == "task" {
+						orbit.Go(f, handle)
+					} else {
+						handle(f)
+					}
+				}
+			}
+			if form == "scope" {
+				orbit.Scope(f, "listener", loop).Start()
+			} else {
+				orbit.Go(f, loop)
+			}
+			orbit.Wait(f, "close", proceed).Get()
+			return digits, nil
+		}
+		liveAndReplayed(t, form, func(x *fixture) {
+			r := x.leave(code, "")
+			r.send("note", 1, 2, 3)
+			r.send("proceed", 0)
+			x.finish(r, code, 123)
+		})
+	}
+}
+
 func TestACloseOvertakesNoWaitThatNeedsAFurtherRequest(t *testing.T) {
 	code := listenDuring(func(f *flow) {
 		closing := orbit.Wait(f, "close", proceed).Start()

@@ -20,6 +20,18 @@ const (
 // Each further signal may be an item in a queue. It allows one more repetition of a short sleep, and this many steps.
 const stepsPerSignal = 100
 
+// byHandler is the excerpt of a clock reading that the node does not hold, so that no later signal overtakes its
+// handler.
+const byHandler = "handler"
+
+// isInHandler reports whether it has received its signal or descends from the receiver, and is not the main code.
+func (co *coroutine) isInHandler() bool {
+	if co.handling == nil || !co.descendsFrom(co.handling.listener) {
+		return false
+	}
+	return co.future != nil || co.handling.listener != co.replay.root.block.main
+}
+
 // handling is the work that one signal has led to.
 type handling struct {
 	// listener has received the signal.

@@ -90,6 +90,9 @@ func (r *Replay) tooLarge(what string, data []byte) string {
 
 func (r *Replay) addNew(step *Step, op *Operation) {
 	step.isNew, step.maySkip = true, op.Late == LateSkip
+	if step.spec.Kind == Value && step.owner.isInHandler() {
+		step.spec.Excerpt = byHandler
+	}
 	if r.unverified == nil {
 		step.spec.BuildID = r.options.BuildID
 	}

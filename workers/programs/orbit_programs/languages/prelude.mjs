@@ -41,9 +41,6 @@ export function decline(input) {
   throw new Failure("DECLINED", { retryable: false });
 }
 
-/** Code that is not typed for a `Date` must never get one, or it would differ from its replay. */
-export const dayOf = (text) => Number(text.slice(8, 10));
-
 worker.task("quote", { version }, quote);
 export const quoteTask = taskRef("quote", { version, output: Quote });
 export const chargeTask = worker.task("charge", { version }, charge);

@@ -23,6 +23,8 @@ const MAX_REPEATED_SLEEPS = 20;
 const MAX_REPEATED_SLEEP_MS = 60_000;
 // Each further signal may be an item in a queue. It allows one more repetition of a short sleep, and this many steps.
 const STEPS_PER_SIGNAL = 100;
+/** The `excerpt` of a clock reading that the node does not hold, so that no later signal overtakes its handler. */
+const HANDLER = "handler";
 
 /** A signal that a listener has received. */
 export interface Receipt {
@@ -211,10 +213,21 @@ export class Listeners {
     step.isOfListener = !!cause?.isOfListener;
     step.strand = runningStrand();
     if (step.spec.kind === "await") this.#noteWait(step.key, step.spec.target!);
+    if (step.spec.kind === "value" && step.isNew && this.#isInHandler(step)) {
+      step.spec.excerpt = HANDLER;
+      this.replay.outbox.amend(step);
+    }
     const block = step.parent!;
     if (this.#endings.has(block) && step.isNew && !step.isPast && !this.isInBackground(step, block)) {
       this.replay.looseEnds.onIgnoredRequest(nameOf(step.key), () => step.spec.kind);
     }
+  }
+
+  /** True if the code has received the signal or descends from its receiver, and is not the main code. */
+  #isInHandler({ handling, strand, isOfListener }: Step): boolean {
+    if (isOfListener) return true;
+    if (!handling?.task || !strand?.descendsFrom(handling.task)) return false;
+    return !(strand.isMain && handling.block === this.replay.root);
   }
 
   onDelivery(step: Step, { error, payload }: StepRecord): void {

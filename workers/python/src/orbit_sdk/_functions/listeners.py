@@ -33,6 +33,8 @@ MAX_REPEATED_SLEEPS = 20
 MAX_REPEATED_SLEEP_MS = 60_000
 # Each further signal may be an item in a queue. It allows one more repetition of a short sleep, and this many steps.
 STEPS_PER_SIGNAL = 100
+# The `excerpt` of a clock reading that the node does not hold, so that no later signal overtakes its handler.
+HANDLER = "handler"
 
 
 @dataclass(eq=False)
@@ -157,6 +159,15 @@ class Listeners:
             self._note_wait(request.key, request.spec)
         elif request.handling:
             request.handling.add(request)
+            if request.kind == "value" and self._is_in_handler(request.handling, request.task):
+                request.spec["excerpt"] = HANDLER
+
+    def _is_in_handler(self, handling: Handling, task: Task | None) -> bool:
+        """True if the task has received the signal or descends from its receiver, and is not the main code."""
+        receiver = handling.task
+        if not task or not receiver or receiver not in task.lineage():
+            return False
+        return not (task.is_main and receiver.is_main and receiver.scope is self._replay.root)
 
     def note_delivery(self, request: Request, result: pb.FunctionStep) -> None:
         self._delivered, self._is_signal = request.handling, False
