@@ -41,6 +41,9 @@ def test_new_project_passes_its_tests_and_runs(language, tmp_path):
         running = sandbox.spawn("run", ["make", "-C", "shop", "run"], env, stop=signal.SIGTERM)
         until("the deployment", lambda: "signup" in run("orbit workflows").stdout)
         output(re.findall(r"```sh\n(.*?)```", (tmp_path / "shop/README.md").read_text(), re.DOTALL)[-1])
+        # A second worker would take the tasks of the first node.
+        second = run("make -C shop run")
+        assert second.returncode != 0 and "Another node is running" in second.stdout
         assert '"account":"user:ann@example.com"' in output("orbit watch ann >/dev/null; orbit show ann")
         assert "BAD_ADDRESS" in run("""orbit start signup --input '{"email": "bob"}' --wait""").stdout
         until("the compensation", lambda: "deleting the account of bob" in sandbox.log("run"))
