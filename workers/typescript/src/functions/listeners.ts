@@ -225,9 +225,8 @@ export class Listeners {
 
   /** True if the code has received the signal or descends from its receiver, and is not the main code. */
   #isInHandler({ handling, strand, isOfListener }: Step): boolean {
-    if (isOfListener) return true;
-    if (!handling?.task || !strand?.descendsFrom(handling.task)) return false;
-    return !(strand.isMain && handling.block === this.replay.root);
+    if (!handling?.task || !strand || !(isOfListener || strand.descendsFrom(handling.task))) return false;
+    return !(handling.block === this.replay.root && strand.lineage().some((it) => it.isMain));
   }
 
   onDelivery(step: Step, { error, payload }: StepRecord): void {

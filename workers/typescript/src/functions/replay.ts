@@ -266,7 +266,9 @@ export class Replay {
       step.keepsSignal = recorded.kind === "await" && !recorded.returns_signal;
       this.#compare(step, recorded, { input: inline?.input ?? payload, isFormer });
     } else {
-      spec.source ??= this.journal.isReplayed ? cachedSourceLine(this.definition, name) : sourceLine();
+      // A test compares the lines of two runs, so they must not depend on what has run before.
+      const mayCache = this.journal.isReplayed && !this.options.sendsInlineInputs;
+      spec.source ??= mayCache ? cachedSourceLine(this.definition, name) : sourceLine();
       const { buildId } = this.options;
       if (buildId && !this.unverified) spec.build_id = this.outerState.mayChange ? UNSAMPLED + buildId : buildId;
       // The limit may have been higher when a step was recorded.
