@@ -48,7 +48,7 @@ def test_pause_resume_history_and_delete(client):
     execution = client.start("approval", {"cents": 1})
     execution.pause()
     execution.signal("approve", {"n": 1})
-    with pytest.raises(TimeoutError):
+    with pytest.raises(TimeoutError, match=f"{execution.id} has not finished after 0.05 s: .*(?i:paused)"):
         execution.result(timeout=0.05)
     assert execution.state()["status"] == "PAUSED"
     execution.resume()

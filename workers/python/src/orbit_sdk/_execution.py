@@ -3,6 +3,7 @@
 import asyncio
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack, overload
 
 from . import _json, _listing, _stream, _times
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 WAIT_SECONDS = 20
+EXPLAIN_SECONDS = 2
 FINISHED = frozenset({"COMPLETED", "FAILED", "CANCELLED", "TIMED_OUT"})
 
 
@@ -202,6 +204,17 @@ class Execution:
         """Waits for the last run to end. Returns its output, or raises `ExecutionFailed`."""
         decode = _json.decoder(type)
         return decode(await self._output(await self.__wait()), "output")
+
+    async def _result_within(self, type: Any, seconds: float | None) -> Any:
+        try:
+            return await asyncio.wait_for(self.result(type), seconds)
+        except TimeoutError:
+            message = f"the execution {self.id} has not finished after {seconds} s"
+        with suppress(OrbitError, TimeoutError):
+            request = pb.ExplainExecutionRequest(execution_id=self.id)
+            explaining = self._call("OrbitService/ExplainExecution", request, pb.Explanation)
+            message += f": {(await asyncio.wait_for(explaining, EXPLAIN_SECONDS)).message}"
+        raise TimeoutError(message)
 
     async def __wait(self) -> pb.ExecutionState:
         request = pb.WaitExecutionRequest(execution_id=self.id, timeout_ms=WAIT_SECONDS * 1000)
