@@ -10,8 +10,9 @@ use crate::decide::step_name;
 use crate::event::working::{Event, TimerFired, WorkflowRedriven};
 use crate::event::{RedriveAction, Seq};
 use crate::failpoint::{self, Failpoint};
-use crate::function::{STEP_CANCELLED, function_of, is_activation, is_added};
+use crate::function::{STEP_CANCELLED, function_of, is_activation, is_added, is_internal};
 use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::state::function::awaited_signal;
 use crate::state::run_state::NewerTables;
 use crate::state::{Execution, RunStatus, Status, Unit};
 use crate::value::Payload;
@@ -240,6 +241,12 @@ pub(super) fn reopened(state: &Execution, tables: &NewerTables, top: &str) -> Ve
         let stays = match unit.status {
             Status::Succeeded => !failpoint::is_active(Failpoint::RedriveSucceeded),
             Status::Skipped => true,
+            // No code receives the signal of an SDK's own wait.
+            Status::Failed | Status::Cancelled
+                if is_added(&key) && is_internal(&key) && awaited_signal(unit).is_some() =>
+            {
+                true
+            }
             // The signal may have had an effect elsewhere since.
             Status::Failed
                 if is_added(&key) && unit.opened && is_cancelled(unit) && state.has_returned_signal(&key) =>
@@ -265,7 +272,7 @@ fn is_cancelled(unit: &Unit) -> bool {
     unit.error.as_ref().is_some_and(|error| error.code == STEP_CANCELLED)
 }
 
-/// The first events of the newest step and the newest activation of each function.
+/// The first events of the newest step and the newest activation of each function. An SDK's own steps do not count.
 #[derive(Default)]
 struct FunctionProgress<'a> {
     steps: HashMap<&'a str, Seq>,
@@ -276,7 +283,7 @@ impl<'a> FunctionProgress<'a> {
     fn of(state: &'a Execution, top: &'a str) -> Self {
         let mut progress = Self::default();
         for (key, unit) in state.units.under(top) {
-            let Some(function) = function_of(key) else { continue };
+            let Some(function) = function_of(key).filter(|_| !is_internal(key)) else { continue };
             let newest = if is_activation(key) { &mut progress.activations } else { &mut progress.steps };
             newest.entry(function).and_modify(|seq| *seq = unit.since.max(*seq)).or_insert(unit.since);
         }

@@ -109,8 +109,8 @@ func (r *Replay) noteStopsIn(block *Step) {
 }
 
 // reviewLastStops precedes the entry that ends the function. After a return, no wait can take a signal again. After a
-// failure, a redrive can, but the step of a rewind would keep that from retrying the failed step. So the failure stops
-// such blocks in place of their cancels, and returns no signal.
+// failure, a redrive can, and it continues such blocks with their signals. So the failure stops them in place of their
+// cancels, and returns no signal.
 func (r *Replay) reviewLastStops(end Entry) {
 	var remaining []stop
 	for _, it := range r.rewinds.stops {

@@ -113,6 +113,18 @@ fn redrive_does_not_continue_a_scope_that_has_returned_its_signal() {
 }
 
 #[test]
+fn redrive_ignores_the_steps_that_an_sdk_has_added_for_itself() {
+    let mut run = activated();
+    run.add("main.pay@1", TASK).add("main.a@1", SCOPE).wait("main.a@1.w@1").signal("go", "1");
+    run.fail("main.pay@1", "DECLINED").add("main.a@1.kept_signal@u0", WAIT);
+    run.update_after(0, FunctionEntry::Cancel("main.a@1".into()));
+    run.update(FunctionEntry::Rethrow("main".into(), "main.pay@1".into())).redrive(RedriveAction::Retry);
+    assert_eq!(run.status("main.pay@1"), Status::Scheduled);
+    assert_eq!(run.signal("go", "2").buffer(), ["2"]);
+    assert_eq!(run.run.state().check(), [""; 0]);
+}
+
+#[test]
 fn signal_that_a_stopped_block_has_collected_is_an_item_only_if_it_began_work() {
     let collecting = r#"{"kind":"await","target":"go","excerpt":"collected"}"#;
     for (spec, has_begun_work, items) in [(collecting, false, 0), (collecting, true, 1), (WAIT, false, 1)] {

@@ -67,7 +67,7 @@ class KeptSignals:
         self._unconfirmed: set[str] = set()
         # The open blocks that have returned after they stored a signal. A cancel would take it back.
         self._returned: set[str] = set()
-        # True from a failure until the next step. A step of the SDK would keep a redrive from retrying the failed one.
+        # True from a failure until the next step. A signal that is not stored then goes back, for a redrive to use.
         self._follows_failure = False
 
     def note_delivery(self, request: Request, waits: Iterable[tuple[str, str]]) -> None:
