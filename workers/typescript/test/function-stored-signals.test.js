@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { test } from "node:test";
 import { branchMayStoreSignal, isDoneAtNextWait } from "../dist/src/functions/source-text.js";
-import { signalRef } from "../dist/src/index.js";
+import { Failure, signalRef } from "../dist/src/index.js";
 import { eventOf, sharedNode } from "./function-support.js";
 import { deferred, orbit, version } from "./support.js";
 
@@ -52,6 +52,7 @@ const LOSERS = {
 const HANDLED = [[1], 2, 0];
 const LISTED = [[1], 2, 1];
 const RETURNED = [[], 1, 0];
+const UNSTORED = [[], 2, 1];
 
 /** The code of a block, and the stored items, the next item and the number of open items after its stop. */
 const BODIES = {
@@ -76,6 +77,74 @@ const BODIES = {
     (ctx, items, put = (it) => items.push(it.value)) =>
       async () => (put(await select(ctx)), await hold(ctx)),
     LISTED,
+  ],
+  "stores a signal only after a sleep": [
+    (ctx, items) => async () => {
+      const value = await take(ctx);
+      await hold(ctx);
+      items.push(value);
+    },
+    UNSTORED,
+  ],
+  "changes outer state only before its wait": [
+    (ctx, items) => async () => {
+      items.length = 0;
+      const value = await ctx.waitForSignal("item", item);
+      await ctx.sleep("hold", "1d");
+      return value;
+    },
+    UNSTORED,
+  ],
+  "stores the result of a race only after a sleep": [
+    (ctx, items) => async () => {
+      const { value } = await select(ctx);
+      await ctx.sleep("hold", "1d");
+      items.push(value);
+    },
+    UNSTORED,
+  ],
+  "stores the state of a repeat": [
+    (ctx, items) => () =>
+      ctx.repeat("turns", 0, async (last, turn) => {
+        if (turn === 1) return { done: false, value: await take(ctx) };
+        items.push(last);
+        await hold(ctx);
+      }),
+    HANDLED,
+  ],
+  "passes the state of a repeat to a helper": [
+    (ctx, items, keep = async (it) => (items.push(it), await hold(ctx))) =>
+      () =>
+        ctx.repeat("turns", 0, async (last, turn) => {
+          if (turn === 1) return { done: false, value: await take(ctx) };
+          await keep(last);
+        }),
+    LISTED,
+  ],
+  "stores a signal only after a step": [
+    (ctx, items) => async () => {
+      const value = await take(ctx);
+      await ctx.step("check", () => null);
+      await hold(ctx);
+      items.push(value);
+    },
+    UNSTORED,
+  ],
+  "has stored a signal after a sleep, and waits again": [
+    (ctx, items) => async () => {
+      const value = await take(ctx);
+      await ctx.sleep("pause", 1);
+      items.push(value);
+      await Promise.all([ctx.waitForSignal("item", item), hold(ctx)]);
+    },
+    HANDLED,
+  ],
+  "stores the result of a repeat": [
+    (ctx, items) => async () => {
+      items.push(await ctx.repeat("turns", 0, async () => ({ done: true, value: await take(ctx) })));
+      await hold(ctx);
+    },
+    HANDLED,
   ],
   "only waits": [(ctx) => async () => [await ctx.now(), await take(ctx), await hold(ctx)], RETURNED],
   "only races": [(ctx) => async () => [await select(ctx), await hold(ctx)], RETURNED],
@@ -119,6 +188,29 @@ for (const [mode, options] of Object.entries(WORKERS)) {
       return [items, await ctx.waitForSignal("later", item)];
     });
     assert.deepEqual(await play(execution), HANDLED);
+  });
+
+  test(`a redrive retries the failure that has stopped a storing block, ${mode}`, LIMIT, async (t) => {
+    let isRedriven = false;
+    const pay = () => {
+      if (!isRedriven) throw new Failure("DECLINED", { retryable: false });
+    };
+    const execution = await start(t, options, async (_, ctx) => {
+      const items = [];
+      const block = ctx.scope("block", async () => (items.push(await take(ctx)), await hold(ctx)));
+      await ctx.waitForSignal("close", close);
+      try {
+        await ctx.step("pay", pay);
+      } finally {
+        block.cancel();
+        await block.catch(() => {});
+      }
+      return [items, await ctx.waitForSignal("later", item)];
+    });
+    await assert.rejects(play(execution), /DECLINED/);
+    isRedriven = true;
+    await execution.redrive();
+    assert.deepEqual(await outcomeOf(execution), HANDLED);
   });
 
   test(`a scope that continueAsNew stops keeps its signal, ${mode}`, LIMIT, async (t) => {

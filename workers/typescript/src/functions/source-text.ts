@@ -33,6 +33,8 @@ const WAIT = new RegExp(
 );
 const ENDLESS_LOOP = /\bfor\s*\(\s*;\s*;\s*\)|\bwhile\s*\(true\)/;
 const STATEMENT_START = /(?:^|[;{})]|\b(?:else|void))\s*(?:await\s+)?$/;
+const RESUMPTION = /\bawait\b|\.then\(/g;
+const AWAITED_SIGNAL = /^await\s+[\w$.#]+\.(?:waitForSignal|receiveSignal|race|scope|repeat|all|any)\(/;
 
 /** A call of a function or method that the code does not own. */
 interface OuterCall {
@@ -45,6 +47,8 @@ interface OuterCall {
   getsValue: boolean;
   /** An argument is the context, so it is made for its steps. */
   getsContext?: boolean;
+  /** It is in a turn that may have brought a signal. */
+  followsWait?: boolean;
 }
 
 interface Analysis {
@@ -52,6 +56,8 @@ interface Analysis {
   writes: boolean;
   /** It does so through a parameter, or through a variable that refers to an outer object. */
   writesAlias: boolean;
+  /** It does so in a turn that may have brought a signal. */
+  writesAfterWait: boolean;
   /** It calls the context, or passes it on. */
   usesContext: boolean;
   calls: OuterCall[];
@@ -67,8 +73,16 @@ export function writesOuterVariable(code: unknown): boolean {
 /** True if this code plainly changes outer state: it writes, or gives a value to an outer object, as in `a.add(x);`. */
 export function changesOuterState(code: unknown): boolean {
   const { writes, calls } = analyse(code, "block");
-  return writes || calls.some((it) => it.isMethod && it.isStatement && it.getsValue && !it.isAwaited);
+  return writes || calls.some(isStore);
 }
+
+/** Like `changesOuterState`, without the changes before the first `await`, or after one that brings no signal. */
+export function storesAtOnce(code: unknown): boolean {
+  const { writesAfterWait, calls } = analyse(code, "block");
+  return writesAfterWait || calls.some((it) => isStore(it) && it.followsWait);
+}
+
+const isStore = (it: OuterCall): boolean => it.isMethod && it.isStatement && it.getsValue && !it.isAwaited;
 
 /**
  * False only if this code uses nothing but its own variables, the context, a logger and standard globals. It may also
@@ -119,8 +133,8 @@ export function isDoneAtNextWait(source: string, { isFirst }: { isFirst: boolean
  * Like `mayChangeOuterState`, for a function on the stack of a wait. The caller checks the `helpers` on that stack
  * too. Any other outer function that gets no value is taken to wait or to compute, unless it is called for its effect.
  */
-export function branchMayStoreSignal(code: unknown, helpers: string[]): boolean {
-  const { writes, writesAlias, calls } = analyse(code, "helper");
+export function branchMayStoreSignal(code: unknown, helpers: string[], role: "block" | "helper" = "helper"): boolean {
+  const { writes, writesAlias, calls } = analyse(code, role);
   const mayStore = ({ name, isMethod, getsValue, isStatement, isAwaited }: OuterCall): boolean =>
     !helpers.includes(name) && (isMethod || getsValue || (isStatement && !isAwaited));
   return code === "" || writes || writesAlias || calls.some(mayStore);
@@ -165,23 +179,42 @@ function analyse(code: unknown, role: "block" | "helper"): Analysis {
       isAwaited: /\bawait\s+$/.test(before),
       getsValue: given.some((it) => it === "await" || values.has(it)),
       getsContext: given.some((it) => it === "ctx" || it === "context" || contexts.includes(it)),
+      followsWait: followsWait(text, index + head.length),
     });
   }
   for (const [, name = ""] of text.matchAll(CALLBACK)) {
     if (isOuter(name)) calls.push({ name, isMethod: false, isStatement: false, isAwaited: false, getsValue: true });
   }
 
-  const targets = [...text.replace(DECLARATION, ";").matchAll(WRITE)].map(([write, before, after]) => {
-    return { root: (before ?? after)!, isInObject: /[.[]/.test(write) };
+  const statements = text.replace(DECLARATION, (declaration) => ";".padEnd(declaration.length));
+  const targets = [...statements.matchAll(WRITE)].map(({ 0: write, 1: before, 2: after, index }) => {
+    return { root: (before ?? after)!, isInObject: /[.[]/.test(write), end: index + write.length };
   });
   const analysis = {
     writes: targets.some(({ root }) => !declared.has(root)),
     writesAlias: targets.some(({ root, isInObject }) => isInObject && !owned.has(root)),
+    writesAfterWait: targets.some(({ root, end }) => !declared.has(root) && followsWait(text, end)),
     usesContext: contexts.length > 0 || /\b(?:ctx|context)\./.test(text) || calls.some((it) => it.getsContext),
     calls,
   };
   if (analyses[role].size < MAX_CACHED) analyses[role].set(source, analysis);
   return analysis;
+}
+
+/**
+ * Takes the index after the `=` or `(` of a change. True if the last `await` before that change may bring a signal:
+ * the code uses its result, or it is a wait or a block.
+ */
+function followsWait(text: string, operands: number): boolean {
+  let end = text[operands - 1] === "(" ? closingBracket(text, operands - 1) : operands;
+  for (const start = end; end < text.length && !";,)]}".includes(text[end]!); end++) {
+    if ("([{".includes(text[end]!)) end = closingBracket(text, end);
+    else if (text[end] === "\n" && (text[operands - 1] !== "=" || text.slice(start, end).trim())) break;
+  }
+  const last = [...text.slice(0, end).matchAll(RESUMPTION)].at(-1);
+  if (!last) return false;
+  const before = text.slice(Math.max(0, last.index - LOOKBEHIND_CHARS), last.index);
+  return last[0] !== "await" || !STATEMENT_START.test(before) || AWAITED_SIGNAL.test(text.slice(last.index));
 }
 
 function isStandardGlobal(name: string): boolean {

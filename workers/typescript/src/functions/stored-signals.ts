@@ -3,11 +3,12 @@
 // A stopped block returns no signal that a further wait for the same signal has followed. So a *marker*, which is such
 // a wait, precedes the entry that returns from the block or stops it. That entry also ends the marker, and returns any
 // signal that it has taken. The kept signal counts as handled if its wait is `COLLECTED`, and is an open item otherwise.
+// A block that stores a signal only in a later turn may be stopped before that, so its last signal is then listed.
 import { BLOCKS } from "./journal.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import { callingHelpers } from "./source-line.js";
-import { branchMayStoreSignal, functionAt } from "./source-text.js";
+import { branchMayStoreSignal, functionAt, storesAtOnce } from "./source-text.js";
 import { hash } from "./spec.js";
 import type { Step } from "./step.js";
 
@@ -18,6 +19,9 @@ const MARKER = "kept_signal";
 const PASSIVE = ["await", "sleep", "sleep_until", "value", ...BLOCKS];
 
 export class StoredSignals {
+  /** The waits whose signals the code has received and may have yet to store, each with the block that will do so. */
+  readonly #postponed = new Map<Step, Step>();
+
   constructor(private readonly replay: Replay) {}
 
   /** Call it while the code requests the step, before its entry is made. */
@@ -34,7 +38,11 @@ export class StoredSignals {
     }
     if (spec.kind !== "await" && !BLOCKS.includes(spec.kind)) return;
     step.mayBeStored = !!parent.code && mayStore([parent]);
-    if (spec.kind !== "await" || isRecorded) return;
+    if (spec.kind !== "await") return;
+    for (const [wait, holder] of this.#postponed) {
+      if (wait.spec.target === spec.target && blocks.includes(holder)) this.#postponed.delete(wait);
+    }
+    if (isRecorded) return;
     // The node may stop a branch before a marker arrives, so its signals never go back. Only the innermost branch
     // counts, or the losers of an inner race would keep theirs.
     const race = blocks.findIndex((block) => block !== parent && block.spec.kind === "race");
@@ -44,6 +52,9 @@ export class StoredSignals {
 
   onDelivery(step: Step, { error, isRevocable }: StepRecord): void {
     const { spec } = step;
+    if (spec.kind === "await" && !error) this.#noteIfPostponed(step);
+    // The node has stopped the other branches. After a failure, a redrive continues them.
+    else if (spec.kind === "race" && !error) this.#listPostponed(step);
     const isSignal = spec.kind === "await" && isRevocable && !step.keepsSignal;
     if (error || !(isSignal || step.received)) return;
     for (const block of isSignal ? blocksAround(step) : []) {
@@ -57,6 +68,7 @@ export class StoredSignals {
   /** Call it before the entry that returns from the block, or continues as new. */
   onReturn(block: Step): void {
     this.replay.losers.onReturn(block);
+    for (const [wait, holder] of this.#postponed) if (holder === block) this.#postponed.delete(wait);
     for (const inner of [...(block.block?.open ?? [])]) this.onStop(inner);
     const result = block.parent?.spec.kind === "race" ? block.parent : block;
     // The node may stop a branch as soon as its code has this result.
@@ -69,6 +81,7 @@ export class StoredSignals {
 
   /** Call it before the entry that stops the block. */
   onStop(block: Step): void {
+    this.#listPostponed(block);
     if (!block.block || !block.mayHaveStoredSignal) return;
     this.#returnUnreceived(block);
     this.#markAll(block);
@@ -82,6 +95,21 @@ export class StoredSignals {
       for (const wait of step.takers ?? []) this.replay.unhandled.list(step.parent!, wait);
     }
     return true;
+  }
+
+  #noteIfPostponed(wait: Step): void {
+    const writers = blocksAround(wait).filter((block) => block.writesOuterVariable);
+    const holder = writers.at(-1);
+    if (holder && !wait.isCancelled && !writers.some(({ code }) => storesAtOnce(code)))
+      this.#postponed.set(wait, holder);
+  }
+
+  #listPostponed(stopped: Step): void {
+    for (const [wait, holder] of this.#postponed) {
+      if (!holder.chain().includes(stopped)) continue;
+      this.#postponed.delete(wait);
+      this.replay.unhandled.list(stopped.parent!, wait.key);
+    }
   }
 
   /** The helpers that have requested steps since then may have removed the doubt. */
@@ -131,6 +159,8 @@ function mayStore(blocks: Step[]): boolean {
   const names = helpers.map(({ name }) => name);
   return (
     blocks.some(({ code }) => code && branchMayStoreSignal(code, names)) ||
+    // The state of a `repeat` may be the signal of an earlier iteration.
+    blocks.some(({ code, spec }) => code && spec.kind === "repeat" && branchMayStoreSignal(code, names, "block")) ||
     helpers.some(({ place }) => branchMayStoreSignal(functionAt(place), names))
   );
 }
