@@ -235,6 +235,7 @@ impl RunState {
         self.tables.added.insert(row_key(step).into(), row);
         self.tables.sample_scope(function, step);
         self.tables.note_build(function, step);
+        self.tables.note_reaction(function);
         match self.tables.added_kind(step) {
             Some(AddedKind::Publish) => self.tables.published.insert(name_of(step).into(), step.clone()),
             Some(AddedKind::ContinueAsNew) => {
@@ -256,6 +257,7 @@ impl RunState {
         let Some(row) = self.tables.functions.get_mut(function) else { return };
         let previous = std::mem::replace(&mut row.last_result, seq);
         self.tables.results.insert(format!("{function}/{previous}").into(), ResultLink { seq, step: step.clone() });
+        self.tables.expect_reaction(function, step, seq);
     }
 
     /// Keeps the indexes of open waits and scheduled inline steps in agreement with a unit.

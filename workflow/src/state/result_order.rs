@@ -2,7 +2,8 @@
 //!
 //! A signal has a result only once the code waits for it, so code that is behind would get later results first.
 //! Therefore results are *held* while the buffer has a signal. Whenever the code is blocked, it has added all waits
-//! that could take an older signal, and the held result with the earliest *position* is released.
+//! that could take an older signal, and the held result with the earliest *position* is released. Results are also held
+//! until the code has reacted to a signal, because its handler may need a round trip to read the clock.
 //!
 //! ```text
 //! arrivals     vote 1   vote 2   timer
@@ -62,7 +63,31 @@ fn arrival_key(at_ms: u64) -> Key {
     format!("{at_ms:020}").into()
 }
 
+/// The key of the row of `arrivals` that exists while the code may have yet to react to a signal.
+fn reaction_key(function: &str) -> Key {
+    format!("-reaction/{function}").into()
+}
+
 impl NewerTables {
+    /// Call it when the code gets a result. Those of a signal and of its handler's clock reading need a reaction.
+    pub(super) fn expect_reaction(&mut self, function: &str, step: &str, seq: Seq) {
+        let is_reading = || self.compiled_step(step).is_some_and(|it| it.spec.is_read_by_handler());
+        if self.orders_results() && (self.taken_signals.contains(step) || is_reading()) {
+            self.arrivals.insert(reaction_key(function), seq);
+        }
+    }
+
+    /// Call it when the code has added a step, or is blocked.
+    pub(super) fn note_reaction(&mut self, function: &str) {
+        if self.awaits_reaction(function) {
+            self.arrivals.remove(&reaction_key(function));
+        }
+    }
+
+    fn awaits_reaction(&self, function: &str) -> bool {
+        self.orders_results() && self.arrivals.contains(&*reaction_key(function))
+    }
+
     /// False for a run under older rules than 3, and for one whose functions await no signal.
     pub(crate) fn orders_results(&self) -> bool {
         self.arrivals.contains(ORDERED_SINCE)
@@ -207,6 +232,7 @@ impl RunState {
         let must_wait = was_buffered
             || taken.is_some() && self.has_result_since_start(function, step)
             || self.tables.holds_results(self, function)
+            || self.tables.awaits_reaction(function)
             || is_deferred && self.tables.taken_signals.under(key::parent(step)).next().is_some();
         if !must_wait || self.is_parked_without_news(function) {
             return false;
@@ -227,6 +253,11 @@ impl RunState {
         self.dequeue(step);
         if let Some(row) = self.tables.held_results.get_mut(step) {
             row.release = Some(seq);
+            // A race is released together with its winner.
+            if let Some(function) = function_of(step).filter(|_| self.tables.added_kind(step) != Some(AddedKind::Race))
+            {
+                self.tables.note_reaction(function);
+            }
             self.link_result(step, seq);
         }
     }

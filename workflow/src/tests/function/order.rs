@@ -165,6 +165,25 @@ fn signal_does_not_overtake_a_handler_that_reads_the_clock() {
 }
 
 #[test]
+fn step_that_ends_just_after_a_signal_does_not_overtake_its_handler() {
+    let now = r#"{"kind":"value","excerpt":"handler"}"#;
+    let mut run = activated();
+    run.request(&[("vote@1", VOTE), ("a@1", TASK), ("b@1", TASK)]).signal("go", "1").succeed("main.a@1", "0");
+    run.request(&[("vote@2", VOTE), ("now@1", now)]).request(&[]);
+    assert_eq!(run.received(), ["vote@1", "now@1", "a@1"]);
+    run.signal("go", "2").request(&[]).request(&[("now@2", now)]).succeed("main.b@1", "0");
+    run.request(&[("now@3", now)]).request(&[]);
+    assert_eq!(run.received()[3..], ["vote@2", "now@2", "now@3", "b@1"]);
+}
+
+#[test]
+fn step_that_a_signal_has_led_to_needs_no_release() {
+    let mut run = activated();
+    run.request(&[("vote@1", VOTE)]).signal("go", "1").request(&[("pay@1", TASK)]).succeed("main.pay@1", "0");
+    assert_eq!(run.received(), ["vote@1", "pay@1"]);
+}
+
+#[test]
 fn journal_shows_a_held_result_as_open() {
     let mut run = activated();
     run.request(&[("a@1", TASK)]).signal("go", "1").succeed("main.a@1", "0");
