@@ -67,7 +67,7 @@ async def test_listener_gets_the_signals_before_a_timer(app, resume, publishes):
     assert await resume(code) == [1, 2, 3]
 
 
-@pytest.mark.parametrize("form", ["listener", "scope", "task", "main_task"])
+@pytest.mark.parametrize("form", ["listener", "scope", "task", "main_task", "queue"])
 async def test_no_signal_overtakes_a_handler_that_reads_the_clock(app, resume, form):
     async def code(_, ctx):
         items = []
@@ -84,7 +84,19 @@ async def test_no_signal_overtakes_a_handler_that_reads_the_clock(app, resume, f
                 else:
                     await handler
 
-        if form == "main_task":
+        async def fill(queue):
+            while True:
+                queue.put_nowait(await ctx.wait_for_signal("a", A))
+
+        async def consume(queue):
+            while True:
+                await handle(await queue.get())
+
+        if form == "queue":
+            asyncio.create_task(consume(queue := asyncio.Queue()))
+            asyncio.create_task(fill(queue))
+            await ctx.wait_for_signal("b", B)
+        elif form == "main_task":
             while (item := await durable(ctx, ctx.wait_for_signal("a", A), ctx.wait_for_signal("b", B))) < 4:
                 asyncio.create_task(handle(item))
         else:

@@ -64,21 +64,33 @@ const closeFirst = (race) => (ctx) =>
   collect(() => race(ctx, { close: () => ctx.waitForSignal("close", b), a: () => ctx.waitForSignal("a", a) }));
 
 for (const [mode, options] of Object.entries({ live: {}, replayed: { maxIdleFunctions: 0 } })) {
-  for (const form of ["listener", "scope", "task", "main task"]) {
+  for (const form of ["listener", "scope", "task", "main task", "queue", "task at a gate", "task at a value"]) {
     test(`no signal overtakes a handler that reads the clock: ${mode}, ${form}`, async (t) => {
       const execution = await leave(t, options, async (ctx) => {
         const items = [];
+        const gate = Promise.resolve();
         async function handle(item) {
+          if (form.startsWith("task at")) await (form.endsWith("gate") ? gate : null);
           await ctx.now();
           items.push(item);
         }
         async function loop() {
           for (;;) {
             const handler = handle(await ctx.waitForSignal("a", a));
-            if (form !== "task") await handler;
+            if (!form.startsWith("task")) await handler;
           }
         }
-        if (form === "main task") {
+        if (form === "queue") {
+          const queue = [];
+          let wake;
+          void (async () => {
+            for (;;) await (queue.length > 0 ? handle(queue.shift()) : new Promise((resolve) => (wake = resolve)));
+          })();
+          void (async () => {
+            for (;;) wake(queue.push(await ctx.waitForSignal("a", a)));
+          })();
+          await ctx.waitForSignal("b", b);
+        } else if (form === "main task") {
           const branches = { a: () => ctx.waitForSignal("a", a), b: () => ctx.waitForSignal("b", b) };
           for (let item; (item = await races.durable(ctx, branches)) < 4;) void handle(item);
         } else {

@@ -160,9 +160,10 @@ func TestACloseOvertakesNoItem(t *testing.T) {
 }
 
 func TestACloseOvertakesNoHandlerThatReadsTheClock(t *testing.T) {
-	for _, form := range []string{"listener", "scope", "task"} {
+	for _, form := range []string{"listener", "scope", "task", "queue"} {
 		code := func(f *flow, _ int) (int, error) {
 			digits := 0
+			var queue []func(*flow) (int, error)
 			loop := func(f *flow) (int, error) {
 				for {
 					n, _ := orbit.Wait(f, "item", note).Get()
@@ -171,12 +172,23 @@ func TestACloseOvertakesNoHandlerThatReadsTheClock(t *testing.T) {
 						digits = 10*digits + n
 						return 0, nil
 					}
-					if form == "task" {
+					switch form {
+					case "task":
 						orbit.Go(f, handle)
-					} else {
+					case "queue":
+						queue = append(queue, handle)
+					default:
 						handle(f)
 					}
 				}
+			}
+			if form == "queue" {
+				orbit.Go(f, func(f *flow) (int, error) {
+					for next := 0; ; next++ {
+						f.WaitUntil(func() bool { return next < len(queue) })
+						queue[next](f)
+					}
+				})
 			}
 			if form == "scope" {
 				orbit.Scope(f, "listener", loop).Start()

@@ -24,10 +24,11 @@ const stepsPerSignal = 100
 // handler.
 const byHandler = "handler"
 
-// isInHandler reports whether it has received its signal or descends from the receiver, and is not the main code.
+// isInHandler reports whether a signal has led to the running code, and that is not the main code.
 func (co *coroutine) isInHandler() bool {
 	if co.handling == nil || !co.descendsFrom(co.handling.listener) {
-		return false
+		// A handler may have woken it through a condition.
+		return co.future != nil && co.replay.isSignalTurn
 	}
 	return co.future != nil || co.handling.listener != co.replay.root.block.main
 }
@@ -95,6 +96,7 @@ func (r *Replay) hasWaits(step *Step) bool {
 }
 
 func (r *Replay) noteSignal(step *Step, result *Record) {
+	r.isSignalTurn = step.spec.Kind == Await || r.hasWaits(step) || step.isOfHandler
 	// The result is no longer revocable if the signal has gone back already.
 	if step.spec.Kind == Await && step.spec.Key == nil && step.returnsSignal && result.Error == nil {
 		notePendingSignal(step)

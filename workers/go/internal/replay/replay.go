@@ -82,6 +82,8 @@ type Replay struct {
 	runnable      []*coroutine
 	conditional   set[*coroutine]
 	lastCondition string
+	// isSignalTurn is true if the newest result is a signal, or that of a step of its handler.
+	isSignalTurn  bool
 	hasProgressed bool
 	yielded       chan struct{}
 	// clock orders the creation and the completion of futures.

@@ -53,7 +53,7 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 	key, isFormer := r.identify(parent, op)
 	step := newStep(key, op.Spec, parent)
 	step.name, step.was, step.body, step.owner, step.handling = op.Name, op.Was, op.Body, co, co.handling
-	step.receipts = co.receipts
+	step.receipts, step.isOfHandler = co.receipts, co.isInHandler()
 	r.noteCall(step)
 	record := r.journal.take(key)
 	step.returnsSignal = record == nil || record.Spec.ReturnsSignal
@@ -90,7 +90,7 @@ func (r *Replay) tooLarge(what string, data []byte) string {
 
 func (r *Replay) addNew(step *Step, op *Operation) {
 	step.isNew, step.maySkip = true, op.Late == LateSkip
-	if step.spec.Kind == Value && step.owner.isInHandler() {
+	if step.spec.Kind == Value && step.isOfHandler {
 		step.spec.Excerpt = byHandler
 	}
 	if r.unverified == nil {

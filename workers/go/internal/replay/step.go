@@ -40,7 +40,9 @@ type Step struct {
 	pending []pendingSignal
 	// handling is the signal that has led to it.
 	handling *handling
-	receipts []*receipt
+	// isOfHandler is also true in code that a handler has woken.
+	isOfHandler bool
+	receipts    []*receipt
 	// lastMain is the code of a scope, or of the latest iteration of a repeat. It stays set when that has ended.
 	lastMain *coroutine
 	// causesEnd marks a wait whose signal the function's own coroutine has reacted to.

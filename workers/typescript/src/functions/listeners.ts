@@ -223,10 +223,11 @@ export class Listeners {
     }
   }
 
-  /** True if the code has received the signal or descends from its receiver, and is not the main code. */
+  /** True if a signal has led to the step, and it is not in the main code. */
   #isInHandler({ handling, strand, isOfListener }: Step): boolean {
-    if (!handling?.task || !strand || !(isOfListener || strand.descendsFrom(handling.task))) return false;
-    return !(handling.block === this.replay.root && strand.lineage().some((it) => it.isMain));
+    if (!handling || !strand || isOfListener) return isOfListener;
+    const isInBlock = handling.block !== this.replay.root && !!handling.task && strand.descendsFrom(handling.task);
+    return isInBlock || !strand.lineage().some((it) => it.isMain);
   }
 
   onDelivery(step: Step, { error, payload }: StepRecord): void {

@@ -163,11 +163,10 @@ class Listeners:
                 request.spec["excerpt"] = HANDLER
 
     def _is_in_handler(self, handling: Handling, task: Task | None) -> bool:
-        """True if the task has received the signal or descends from its receiver, and is not the main code."""
-        receiver = handling.task
-        if not task or not receiver or receiver not in task.lineage():
-            return False
-        return not (task.is_main and receiver.is_main and receiver.scope is self._replay.root)
+        """False for the main code, and for the body of a scope whose signal the main code has received."""
+        if not task or not task.is_main:
+            return bool(task)
+        return not any(it and it.is_main and it.scope is self._replay.root for it in (task, handling.task))
 
     def note_delivery(self, request: Request, result: pb.FunctionStep) -> None:
         self._delivered, self._is_signal = request.handling, False
