@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"orbit-sdk/orbit/internal/gen/apipb"
 	"orbit-sdk/orbit/internal/replay"
 )
 
@@ -133,8 +132,7 @@ func Launch[In, Out any](f *Flow, name string, target Target[In, Out], input In,
 			return cmp.Or(id, truncate(r.ExecutionID, maxParentIDBytes)+"-"+replay.NameOf(step)+"-"+hash)
 		}
 		body := func(ctx context.Context, _ []byte) ([]byte, error) {
-			task := TaskFrom(ctx)
-			return launch(ctx, d, idOf(task.StepID), data, id != "" && task.Attempt == 1 && !task.Redelivery)
+			return launch(ctx, d, idOf(TaskFrom(ctx).StepID), data, id != "")
 		}
 		return s.setBody(f, body, map[string]any{"workflow": d.name, "id": optional(id), "input": input})
 	})
@@ -142,27 +140,4 @@ func Launch[In, Out any](f *Flow, name string, target Target[In, Out], input In,
 		return cmp.Or(future.decode(result.Payload), idOf(result.Step)), nil // The mock of a test may return null.
 	}
 	return future
-}
-
-// launch may be repeated, because a start with the same id and input has no further effect. Only the first request
-// can tell the step's own execution from an older one. So with mustCreate, the step repeats it, and not the client.
-func launch(ctx context.Context, target *declaration, id string, input []byte, mustCreate bool) ([]byte, error) {
-	request := &apipb.StartExecutionRequest{
-		Workflow: target.name, Version: &target.version, ExecutionId: &id, Input: input,
-	}
-	method := apipb.OrbitService_StartExecution_FullMethodName
-	var response apipb.StartExecutionResponse
-	policy := callPolicy{idempotent: !mustCreate, timeout: attemptTimeout}
-	err := TaskFrom(ctx).deferral.client.send(ctx, method, request, &response, policy)
-	if refusal, ok := errors.AsType[*RequestError](err); ok && !refusal.transient() {
-		return nil, Fail(refusal.Code, errors.New(refusal.Message)).Final()
-	} else if err != nil {
-		return nil, err
-	}
-	if mustCreate && !response.Created {
-		const advice = "choose another id, or delete that execution"
-		err := fmt.Errorf("execution %s exists already, so nothing was started; %s", id, advice)
-		return nil, Fail("EXECUTION_EXISTS", err).Final()
-	}
-	return encode(id)
 }

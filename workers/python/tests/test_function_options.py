@@ -2,12 +2,13 @@
 
 import asyncio
 import threading
+from contextlib import suppress
 from datetime import timedelta
 
 import pytest
 from function_support import CHARGE, ONCE, REFUND, event, result
 from orbit_nodes.sandbox import TIMEOUT
-from orbit_sdk import Failure, Signal, StepFailed, Worker
+from orbit_sdk import ExecutionFailed, Failure, Interceptor, Signal, StepFailed, Worker
 from orbit_sdk._functions.names import step_id
 from support import retries
 
@@ -126,6 +127,53 @@ async def test_started_execution_outlives_its_starter(app, either):
             await app.client.execution(id).signal("go", 10)
         assert [await result(app.client.execution(id)) for id in ids] == [11, 12]
     assert ids[1] == f"{app.name}-second"
+
+
+class FirstResultIsLost(Interceptor):
+    async def intercept_task(self, input, ctx, proceed):
+        if ctx.attempt > 1 or ".start@" not in ctx.step_id:
+            return await proceed(input)
+        with suppress(Failure):
+            await proceed(input)
+        raise ConnectionError
+
+
+async def test_start_with_an_unknown_outcome_accepts_only_its_own_execution(app):
+    worker = app.worker(interceptors=[FirstResultIsLost()])
+
+    @worker.function(f"{app.name}_child")
+    async def child(cents: int, ctx) -> int:
+        return cents
+
+    async def code(_, ctx):
+        options = {"id": f"{app.name}-child", "retry": {"initial_delay": "1ms"}}
+        await ctx.start("start", child, 1, **options)
+        await ctx.sleep("age", "300ms")
+        try:
+            return await ctx.start("start", child, 1, **options)
+        except StepFailed as error:
+            return error.code
+
+    async with app.serve(code, child, worker=worker):
+        assert await result(await app.start()) == "EXECUTION_EXISTS"
+
+
+async def test_redrive_does_not_accept_an_older_execution(app, either):
+    @either.function(f"{app.name}_child")
+    async def child(cents: int, ctx) -> int:
+        return cents
+
+    async def code(_, ctx):
+        for _ in range(2):
+            await ctx.start("child", child, 1, id=f"{app.name}-child")
+
+    async with app.serve(code, child, worker=either):
+        execution = await app.start()
+        with pytest.raises(ExecutionFailed, match="exists already"):
+            await execution.result()
+        await execution.redrive()
+        with pytest.raises(ExecutionFailed, match="exists already"):
+            await execution.result()
 
 
 async def test_start_fails_if_its_id_belongs_to_an_older_execution(app, either):

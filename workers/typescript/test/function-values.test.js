@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { z } from "zod";
 import { Failure, signalRef } from "../dist/src/index.js";
 import { eventOf, eventsOf, sharedNode, sharedWorker } from "./function-support.js";
+import { version } from "./support.js";
 
 const node = sharedNode();
 const go = signalRef("go");
@@ -94,6 +95,37 @@ const { start } = sharedWorker(node, [go, tagged], {
     await ctx.start("audit", definitions.child, 1, { id: "twice" });
     return ctx.start("audit", definitions.child, 1, { id: "twice" }).catch((error) => error.code);
   },
+});
+
+test("a start with an unknown outcome accepts only its own execution", async (t) => {
+  async function loseFirstResult(input, { attempt, stepId }, next) {
+    if (attempt > 1 || !stepId.includes(".start@")) return next(input);
+    await next(input).catch(() => {});
+    throw new Error("connection lost");
+  }
+  const worker = node.worker({ interceptors: [{ task: loseFirstResult }] });
+  const child = worker.function("unknown_child", { version }, async () => null);
+  const parent = worker.function("unknown_start", { version, uses: [child] }, async (_, ctx) => {
+    const options = { id: "unknown", retry: { initialDelay: 1 } };
+    await ctx.start("start", child, 1, options);
+    await ctx.sleep("age", 300);
+    return ctx.start("start", child, 1, options).catch((error) => error.code);
+  });
+  await node.client.deploy(child);
+  assert.equal(await (await node.start(t, worker, parent)).result(), "EXECUTION_EXISTS");
+});
+
+test("a redrive does not accept an older execution", async (t) => {
+  const worker = node.worker();
+  const child = worker.function("redriven_child", { version }, async () => null);
+  const parent = worker.function("redriven_start", { version, uses: [child] }, async (_, ctx) => {
+    for (let turn = 0; turn < 2; turn++) await ctx.start("start", child, 1, { id: "redriven" });
+  });
+  await node.client.deploy(child);
+  const execution = await node.start(t, worker, parent);
+  await assert.rejects(execution.result(), /exists already/);
+  await execution.redrive();
+  await assert.rejects(execution.result(), /exists already/);
 });
 
 test("a start fails if its id belongs to an older execution", async () => {

@@ -90,6 +90,46 @@ func TestChildrenLaunchesAndSentSignals(t *testing.T) {
 	run{t, node.Client.Execution(id)}.wantResult(9)
 }
 
+func TestALaunchWithAnUnknownOutcomeAcceptsOnlyItsOwnExecution(t *testing.T) {
+	x := newFixture(t)
+	worker := orbit.NewWorker(node.Address, orbit.WorkerOptions{Logger: x.logger()})
+	worker.Use(func(ctx context.Context, input json.RawMessage, next orbit.TaskFunc) (json.RawMessage, error) {
+		output, err := next(ctx, input)
+		if task := orbit.TaskFrom(ctx); task.Attempt == 1 && strings.Contains(task.StepID, ".start@") {
+			return nil, errors.New("connection lost")
+		}
+		return output, err
+	})
+	child := orbit.Function(worker, x.name+"-child", "1.0.0", func(_ *flow, n int) (int, error) { return n, nil })
+	x.serve(worker, orbit.Function(worker, x.name, "1.0.0", func(f *flow, n int) (int, error) {
+		id, retry := orbit.ExecutionID(x.name+"-child"), orbit.Retry(orbit.RetryPolicy{InitialDelay: time.Millisecond})
+		if _, err := orbit.Launch(f, "start", child, 0, id, retry).Get(); err != nil {
+			return 0, err
+		}
+		f.Sleep("age", 300*time.Millisecond).Get()
+		_, err := orbit.Launch(f, "start", child, 0, id, retry).Get()
+		return n * strings.Count(fmt.Sprint(err), "exists already"), nil
+	}, orbit.Uses(child)))
+	x.start(21).wantResult(21)
+}
+
+func TestARedriveDoesNotAcceptAnOlderExecution(t *testing.T) {
+	x := newFixture(t)
+	worker := orbit.NewWorker(node.Address, orbit.WorkerOptions{Logger: x.logger()})
+	child := orbit.Function(worker, x.name+"-child", "1.0.0", func(_ *flow, n int) (int, error) { return n, nil })
+	x.serve(worker, orbit.Function(worker, x.name, "1.0.0", func(f *flow, _ int) (string, error) {
+		id := orbit.ExecutionID(x.name + "-child")
+		if _, err := orbit.Launch(f, "child", child, 0, id).Get(); err != nil {
+			return "", err
+		}
+		return orbit.Launch(f, "child", child, 0, id).Get()
+	}, orbit.Uses(child)))
+	r := x.start(0)
+	contains(t, fmt.Sprint(r.Result(t.Context(), nil)), "exists already")
+	r.redrive()
+	contains(t, fmt.Sprint(r.Result(t.Context(), nil)), "exists already")
+}
+
 func TestALaunchFailsIfItsIDBelongsToAnOlderExecution(t *testing.T) {
 	x := newFixture(t)
 	worker := orbit.NewWorker(node.Address, orbit.WorkerOptions{})

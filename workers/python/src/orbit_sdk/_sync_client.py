@@ -8,10 +8,10 @@ from concurrent.futures import Future
 from pathlib import Path
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, overload
 
-from . import _start
 from ._blobs.transfer import Blobs
 from ._client import Client
 from ._execution import Execution
+from ._functions import detached
 from ._functions.targets import R, Signal
 from ._interceptor import Interceptor
 from ._reply import ReplyOptions
@@ -169,14 +169,8 @@ class SyncClient:
         """Starts an execution and returns its output. Raises `ExecutionFailed`, or `TimeoutError` after `timeout`."""
         return self._loop.run(lambda: self._async.start_and_wait(*arguments, **options))
 
-    def _start_for_step(self, workflow: str, input: Any, *, idempotent: bool, **options: Unpack[StartOptions]) -> bool:
-        """True if the request has created the execution."""
-
-        async def start() -> bool:
-            request = _start.start_request(workflow, await self._async._payloads.encode(input), options)
-            return (await _start.send(self._async._rpc, request, options, idempotent=idempotent)).created
-
-        return self._loop.run(start)
+    def _start_for_step(self, *arguments: Any) -> bool:
+        return self._loop.run(lambda: detached.send(self._async, *arguments))
 
     deploy = _blocking(Client.deploy)
     start = _starting(Client.start)
@@ -256,4 +250,4 @@ class SyncExecution:
     def result(self, type: Any = Any, *, timeout: float | None = None) -> Any:
         """Returns the output of the last run. Raises `ExecutionFailed`, or `TimeoutError` after `timeout` seconds."""
         seconds = None if timeout is None else to_seconds("timeout", timeout)
-        return self._loop.run(lambda: asyncio.wait_for(self._async.result(type), seconds))
+        return self._loop.run(lambda: self._async._result_within(type, seconds))

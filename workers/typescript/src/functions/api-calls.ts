@@ -2,7 +2,7 @@
 import { Failure, OrbitError } from "../errors.js";
 import { type Failover, TRANSIENT } from "../failover.js";
 import { OrbitService } from "../gen/orbit/api/v1/orbit_pb.js";
-import type { Handler } from "../task.js";
+import type { Handler, Context } from "../task.js";
 import type { Target } from "./definition.js";
 import { nameOf } from "./journal.js";
 import type { Replay } from "./replay.js";
@@ -11,6 +11,8 @@ import { hash } from "./spec.js";
 const api = OrbitService.method;
 /** Keeps the ids in a chain of starts within their limit. */
 const PARENT_ID_CHARS = 100;
+/** The two executions may get their times from different nodes. */
+const CLOCK_SKEW_MS = 250;
 
 /** The default id of the execution that this step starts. */
 export function startedId({ invocation: { executionId, run, seed } }: Replay, step: string): string {
@@ -19,21 +21,37 @@ export function startedId({ invocation: { executionId, run, seed } }: Replay, st
 
 /** A repeated start with the same id and input has no further effect. */
 export function startBody(replay: Replay, target: Target, input: string, id?: string): Handler<unknown, unknown> {
-  return async (_, { stepId, attempt, redelivery, signal, traceparent }) => {
+  return async (_, task) => {
+    const { stepId, signal, traceparent } = task;
     const executionId = id ?? startedId(replay, stepId);
     const request = { workflow: target.name, version: target.version, executionId, input: Buffer.from(input) };
-    // Only the first request can tell the step's own execution from an older one, so only the step repeats it.
-    const mustCreate = id !== undefined && attempt === 1 && !redelivery;
+    // With a chosen id, only the step repeats the request, so that the node records an unknown outcome.
     const { created } = await send(replay, (nodes) =>
-      nodes.call(api.startExecution, request, { signal, traceparent }, { idempotent: !mustCreate }),
+      nodes.call(api.startExecution, request, { signal, traceparent }, { idempotent: id === undefined }),
     );
-    if (mustCreate && !created) {
+    if (id !== undefined && !created && !(await mayHaveStarted(replay.options.nodes!(), id, task))) {
       const advice = "choose another id, or delete that execution";
       const message = `execution ${id} exists already, so nothing was started; ${advice}`;
       throw new Failure("EXECUTION_EXISTS", { message, retryable: false });
     }
     return executionId;
   };
+}
+
+/** True if an earlier attempt has an unknown outcome, and the execution is not older than the step. */
+async function mayHaveStarted(nodes: Failover, id: string, task: Context): Promise<boolean> {
+  const { executionId, run, stepId, attempt, redelivery, signal } = task;
+  if (attempt === 1 && !redelivery) return false;
+  try {
+    const { summary: step } = await nodes.call(api.getUnit, { executionId, run, key: stepId }, { signal });
+    if (!(step!.outcomeUnknown || redelivery)) return false;
+    const { summary: target } = await nodes.call(api.getExecution, { executionId: id, run: 1 }, { signal });
+    return Number(target!.createdAtMs) + CLOCK_SKEW_MS >= Number(step!.startedAtMs);
+  } catch (error) {
+    if (!(error instanceof OrbitError) || TRANSIENT.has(error.code)) throw error;
+    // The worker may lack the right to read.
+    return true;
+  }
 }
 
 async function send<T>(replay: Replay, request: (nodes: Failover) => Promise<T>): Promise<T> {
