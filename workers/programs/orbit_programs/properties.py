@@ -22,6 +22,7 @@ LISTABLE_FORMS = (Form.FLAG, Form.GUARD, Form.STALL)
 
 # The SDKs refuse to retire a step that a signal has overlapped. An old worker can record that after the check.
 RETIRED_OVERLAP = "has received a signal during the retired step"
+LISTENER_SCOPE = "listener"
 
 
 class Kind(StrEnum):
@@ -150,10 +151,23 @@ def _stop(case: Case, expected: Expectation, seen: Observation) -> Iterator[Viol
         return
     if case.edit and case.edit.change is edits.Change.RETIRE and RETIRED_OVERLAP in seen.message:
         return
+    if seen.status is Status.SUSPENDED and _cancels_listener_earlier(case, seen):
+        return
     if seen.status is not Status.SUSPENDED or not case.edit or case.edit.change in edits.HARMLESS:
         yield Violation(Kind.STOPPED, detail)
     elif not seen.is_predicted:
         yield Violation(Kind.UNPREDICTED, detail)
+
+
+def _cancels_listener_earlier(case: Case, seen: Observation) -> bool:
+    """The same overlap: without the retired step, the code cancels a listener before its recorded effects."""
+    if not case.edit or case.edit.change is not edits.Change.RETIRE:
+        return False
+    return any(
+        f"{LISTENER_SCOPE}{it.id}@" in seen.message and case.program.find(case.edit.subject) in walk(it.blocks[1])
+        for it in case.program.statements()
+        if it.form is Form.LISTEN_CANCEL
+    )
 
 
 def _received(expected: Expectation, seen: Observation) -> list[tuple[Action, int]]:
