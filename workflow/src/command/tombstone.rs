@@ -9,6 +9,7 @@ use super::run::Run;
 use crate::decide::creation::accept_input;
 use crate::decide::facts::NEWEST_RULES;
 use crate::definition::extras::LoadedDefinition;
+use crate::function::{activation_key, function_of};
 use crate::key::{self, Segment};
 use crate::ledger::{EffectRow, EffectState, Item, ItemKind, Ledger, Receiver, Resolution};
 use crate::state::run_state::CORRECTED_INPUT;
@@ -66,21 +67,31 @@ impl Run {
     /// The tombstone of this finished run, without the keys that it has inherited.
     #[must_use]
     pub fn tombstone(&self, ledger: &Ledger, was_rerun: bool) -> Tombstone {
-        // After a correction, a new execution would send a refused key with another input.
-        let is_corrected = self.state.tables.corrections.contains(CORRECTED_INPUT);
-        let is_retired = |row: &&EffectRow| match key::is_undo(&row.unit) {
-            true => row.state == EffectState::InEffect,
-            false => row.state == EffectState::Undone || is_corrected && row.state == EffectState::Refused,
-        };
-        // A correction may have replaced the first key of a unit.
-        let first_key = |row: &EffectRow| self.keys.key_of(&row.unit, &self.execution_id, &self.state);
-        let keys = |row: &EffectRow| [key_hash(&row.idempotency_key), key_hash(&first_key(row))];
-        let retired_keys = BTreeSet::from_iter(ledger.effects.iter().filter(is_retired).flat_map(keys));
         // Only the ledger of a child tells what it has left behind.
         let may_stand = |row: &EffectRow| {
             !key::is_undo(&row.unit)
                 && (row.may_be_in_force || !row.children().is_empty() && row.state != EffectState::Undone)
         };
+        // Code may use a random value as a key. Those derive from the key of the function's first activation.
+        let functions_with = |matches: &dyn Fn(&EffectRow) -> bool| {
+            let rows = ledger.effects.iter().filter(|row| !key::is_undo(&row.unit) && matches(row));
+            BTreeSet::from_iter(rows.filter_map(|row| function_of(&row.unit)))
+        };
+        let undone_functions = &functions_with(&|row| row.state == EffectState::Undone) - &functions_with(&may_stand);
+        // A new execution would send a refused key with another input, after a correction or with new random values.
+        let is_corrected = self.state.tables.corrections.contains(CORRECTED_INPUT);
+        let has_new_input =
+            |unit: &str| is_corrected || function_of(unit).is_some_and(|it| undone_functions.contains(it));
+        let is_retired = |row: &&EffectRow| match key::is_undo(&row.unit) {
+            true => row.state == EffectState::InEffect,
+            false => row.state == EffectState::Undone || row.state == EffectState::Refused && has_new_input(&row.unit),
+        };
+        // A correction may have replaced the first key of a unit.
+        let first_key = |row: &EffectRow| self.keys.key_of(&row.unit, &self.execution_id, &self.state);
+        let keys = |row: &EffectRow| [key_hash(&row.idempotency_key), key_hash(&first_key(row))];
+        let mut retired_keys = BTreeSet::from_iter(ledger.effects.iter().filter(is_retired).flat_map(keys));
+        let seed = |function: &&str| self.keys.key_of(&activation_key(function, 1), &self.execution_id, &self.state);
+        retired_keys.extend(undone_functions.iter().map(|function| key_hash(&seed(function))));
         // A new execution makes the first attempt of everything, with the first key. Event handlers get their keys
         // from their signals. The receiver of a signal step sees no key.
         let is_repeatable = |row: &EffectRow| {

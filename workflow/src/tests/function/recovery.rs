@@ -5,6 +5,7 @@ use crate::backtest::backtest;
 use crate::command::DeliveryResult;
 use crate::command::fixture::start_run;
 use crate::command::start::StartRun;
+use crate::key;
 use crate::rerun::plan_rerun;
 
 impl TestRun {
@@ -69,6 +70,23 @@ fn rerun_repeats_compensated_steps_but_no_other_effect_unasked() {
     origin.succeed("compensate:main.pay@1", "1");
     assert!(origin.rerun(MAIN, "ship").err().unwrap().contains("rerun from `main.mail@1`"));
     assert_eq!(origin.rerun(MAIN, "mail").unwrap().journal(), ["main.price@1"]);
+}
+
+#[test]
+fn tombstone_renews_the_random_values_of_a_function_only_if_none_of_its_work_stands() {
+    for has_mailed in [false, true] {
+        let mut run = activated();
+        if has_mailed {
+            run.call("main.mail@1", TASK);
+        }
+        run.call("main.pay@1", PAY).add("main.ship@1", TASK).fail("main.ship@1", "NO");
+        run.update(FunctionEntry::Fail("main".into(), failure())).succeed("compensate:main.pay@1", "1");
+        let ledger = crate::ledger::LedgerFold::of(&run.history).finish(&[], None, &|_| false);
+        let retired = run.run.tombstone(&ledger, false).retired_keys;
+        let key_of = |unit| run.run.state().unit(unit).unwrap().idempotency_key.clone().unwrap();
+        let is_retired = |unit| retired.contains(&key::child_key_seed(&key_of(unit), 0));
+        assert_eq!(["main.pay@1", "main.@1", "main.ship@1"].map(is_retired), [true, !has_mailed, !has_mailed]);
+    }
 }
 
 #[test]
