@@ -34,6 +34,12 @@ impl EngineCore {
             let count = context.forgotten_signals;
             format!("the rerun does not get the signals that its repeated waits had taken ({count}); send them again")
         }));
+        report.warnings.extend(context.partly_undone_function.iter().map(|function| {
+            format!(
+                "compensated steps run again with the function's old random values; if one is a key, such as a \
+                 payment's UUID, rerun from `{function}` instead"
+            )
+        }));
         Ok(report)
     }
 

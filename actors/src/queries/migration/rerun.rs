@@ -74,6 +74,9 @@ pub(crate) struct RerunContext {
     /// The number of signals that a function took in waits which run again.
     #[serde(default)]
     pub(crate) forgotten_signals: usize,
+    /// A function that keeps its random values, although compensated steps of it run again.
+    #[serde(default)]
+    pub(crate) partly_undone_function: Option<String>,
 }
 
 impl ShardRead for PlanRerun {
@@ -122,6 +125,7 @@ impl ShardRead for PlanRerun {
                     .filter_map(|unit| run.state().unit(unit))
                     .map(|it| it.taken.len())
                     .sum(),
+                partly_undone_function: partly_undone_function(&run, &plan.kept_units),
                 last_seq: head.seq,
                 traceparent: head.traceparent.clone(),
                 schedule_id: head.schedule_id.clone(),
@@ -147,6 +151,12 @@ impl ShardRead for PlanRerun {
         let read = || block_in_place(|| with_copy(&replica.local.context, &self.id, plan));
         replica.router.budgets.reads.for_evaluation(read).await
     }
+}
+
+fn partly_undone_function(run: &Run, kept: &[Key]) -> Option<String> {
+    let functions: BTreeSet<&str> = kept.iter().filter_map(|unit| function_of(unit)).collect_tree();
+    let compensated = run.state().units.iter().filter_map(|(unit, _)| unit.strip_prefix(COMPENSATE));
+    compensated.filter_map(function_of).find(|function| functions.contains(function)).map(str::to_owned)
 }
 
 /// Those of the `kept` units that lie within an open item. The items of any further ones stay with the origin.

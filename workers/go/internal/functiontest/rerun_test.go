@@ -43,3 +43,20 @@ func TestARerunWarnsOfTheSignalsThatItDoesNotGet(t *testing.T) {
 	check(t, err)
 	contains(t, strings.Join(response.Warnings, "\n"), "its repeated waits had taken (1)")
 }
+
+func TestARerunWarnsThatACompensatedStepGetsItsOldUUID(t *testing.T) {
+	t.Parallel()
+	x := newFixture(t)
+	first := x.launch(func(f *flow, _ int) (int, error) {
+		x.do(f, "quote").Get()
+		x.do(f, "pay", orbit.Compensate(x.undo)).Get()
+		return 0, orbit.Fail("SOLD_OUT", nil)
+	})
+	first.await("WorkflowFailed", "")
+	for from, warnings := range map[string]int{"pay": 1, "main": 0} {
+		request := &api.RerunExecutionRequest{ExecutionId: first.ID, FromStep: from, DryRun: true}
+		response, err := node.Client.Stub().RerunExecution(t.Context(), request)
+		check(t, err)
+		equal(t, strings.Count(strings.Join(response.Warnings, "\n"), "old random values"), warnings)
+	}
+}
