@@ -354,3 +354,16 @@ async def test_finally_runs_its_step_if_the_exception_is_handled(app):
 
     await app.run(code)
     assert app.bank.calls == [9, 1, 9, 9, 9]
+
+
+async def test_idle_listener_in_a_race_ends_without_a_warning(app, caplog):
+    async def code(_, ctx):
+        async def listen():
+            while True:
+                await ctx.race("next", ctx.wait_for_signal("go", GO), ctx.sleep("day", "1d"))
+
+        asyncio.create_task(listen())
+        await ctx.now()
+
+    await app.run(code, GO)
+    assert "still open" not in caplog.text

@@ -38,6 +38,12 @@ def note_start(replay: "Replay", request: Request) -> None:
         waiting = replay.open.get(waiting.scope.key)
 
 
+def _only_waits(replay: "Replay", request: Request) -> bool:
+    if request.inner:
+        return all(_only_waits(replay, replay.open[key]) for key in request.inner.open_steps)
+    return request.kind in WAITS
+
+
 def check_finished(replay: "Replay", scope: Scope) -> None:
     """The scope returns, which stops its open steps. Fails the activation if the code still needs one of them."""
     scope.has_returned = True
@@ -46,7 +52,7 @@ def check_finished(replay: "Replay", scope: Scope) -> None:
             continue
         is_in_background = request.turn < replay.turn and _is_listener(request.task)
         if _has_lost(request.task) or is_in_background or is_poll_with_new_lock(replay, request.task):
-            if request.kind not in WAITS:
+            if not _only_waits(replay, request):
                 message = "%s of execution %s is still open when %s ends, so it is stopped"
                 log.warning(message, request, replay.task.execution_id, scope.key)
         elif request.inner and not request.inner.is_closed:
