@@ -2,7 +2,7 @@ import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from orbit_sdk import FunctionContext, Signal, Worker
+from orbit_sdk import Failure, FunctionContext, Signal, Worker
 
 worker = Worker("127.0.0.1:7401")
 vote = Signal("vote", str)
@@ -20,18 +20,23 @@ async def ballot(quorum: int, ctx: FunctionContext) -> list[str]:
 
         asyncio.create_task(listen())
 
-    async def wait_condition(is_true: Callable[[], bool], seconds: float) -> None:
-        async with asyncio.timeout(seconds):
-            while not is_true():
-                changed.clear()
-                await changed.wait()
+    async def wait_condition(is_true: Callable[[], bool], seconds: float) -> bool:
+        try:
+            async with asyncio.timeout(seconds):
+                while not is_true():
+                    changed.clear()
+                    await changed.wait()
+        except TimeoutError:
+            return False
+        return True
 
     async def on_vote(voter: str) -> None:
         voted_at[voter] = await ctx.now()
         changed.set()
 
     on_signal(vote, on_vote)
-    await wait_condition(lambda: len(voted_at) >= quorum, 3600)
+    if not await wait_condition(lambda: len(voted_at) >= quorum, 3600):
+        raise Failure("NO_QUORUM")
     return list(voted_at)
 
 
