@@ -332,3 +332,27 @@ async def test_signal_that_a_loser_gives_back_is_not_listed(app, either, has_riv
         await app.execution.signal(name, payload)
     assert await app.resume(code, A, B, CLOSE, worker=either) == [1, 8 if has_rival else 7]
     assert await unhandled(app.execution) == []
+
+
+@pytest.mark.parametrize(
+    ("pause", "order", "expected"),
+    [("now", "ab", (1, [])), ("now", "ba", (2, [1])), ("sleep", "ab", (2, [1])), ("publish", "ab", (2, []))],
+)
+async def test_signal_of_a_loser_that_has_only_paused_is_listed(app, either, pause, order, expected):
+    async def code(_, ctx):
+        async def fetch():
+            value = await ctx.wait_for_signal("a", A)
+            await (ctx.now() if pause == "now" else ctx.sleep("pause", "1ms"))
+            if pause == "publish":
+                await ctx.publish("value", value)
+            return value
+
+        await ctx.wait_for_signal("close", CLOSE)
+        tasks = [asyncio.create_task(it) for it in (fetch(), ctx.wait_for_signal("b", B))]
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        await ctx.sleep("rest", "50ms")
+        await ctx.now()
+        return done.pop().result()
+
+    result, listed = await run(app, code, [(name, "_ab".index(name)) for name in order], either)
+    assert (result, listed) == expected

@@ -391,3 +391,32 @@ for (const [mode, options] of Object.entries(WORKERS)) {
     assert.deepEqual((await play(t, options, code, "job=100 job=1")).result, [100, 1]);
   });
 }
+
+const PAUSED_LOSERS = [
+  ["now", "job=1 flag=2", 1, []],
+  ["now", "flag=2 job=1", 2, ["job@1"]],
+  ["sleep", "job=1 flag=2", 2, ["job@1"]],
+  ["publish", "job=1 flag=2", 2, []],
+];
+
+for (const [mode, options] of Object.entries(WORKERS)) {
+  for (const [pause, moves, ...expected] of PAUSED_LOSERS) {
+    test(`the signal of a loser that has only paused is listed: ${pause}, ${moves}, ${mode}`, LIMIT, async (t) => {
+      const code = async (_, ctx) => {
+        async function fetch() {
+          const value = await ctx.waitForSignal("job", job);
+          await (pause === "now" ? ctx.now() : ctx.sleep("pause", 1));
+          if (pause === "publish") await ctx.publish("value", value);
+          return value;
+        }
+        await ctx.waitForSignal("close", close);
+        const value = await Promise.race([fetch(), ctx.waitForSignal("flag", flag)]);
+        await ctx.sleep("rest", 50);
+        await ctx.now();
+        return value;
+      };
+      const { result, listed } = await play(t, options, code, `${moves} close`);
+      assert.deepEqual([result, listed], expected);
+    });
+  }
+}

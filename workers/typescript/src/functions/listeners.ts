@@ -227,7 +227,9 @@ export class Listeners {
   #isInHandler({ handling, strand, isOfListener }: Step): boolean {
     if (!handling || !strand || isOfListener) return isOfListener;
     const isInBlock = handling.block !== this.replay.root && !!handling.task && strand.descendsFrom(handling.task);
-    return isInBlock || !strand.lineage().some((it) => it.isMain);
+    // The member of a race runs beside the others, and must not lose because it reads the clock.
+    const lineage = strand.lineage();
+    return isInBlock || lineage.some((it) => it.group) || !lineage.some((it) => it.isMain);
   }
 
   onDelivery(step: Step, { error, payload }: StepRecord): void {

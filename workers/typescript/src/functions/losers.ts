@@ -33,6 +33,15 @@ export function isAbandoned(step: Step): boolean {
   return (step.isLoser && step.listeners === 0) || !!helperOf(step)?.isAbandoned;
 }
 
+/** True if a helper waits for the step, and is a member of a race or another combinator. */
+export const isInMember = (step: Step): boolean => !step.group && dependentsOf(step).some((it) => it.group ?? it.loss);
+
+/** True if the helper of the step has lost a race and has ended, and the code does not await it again. */
+export function hasEndedUnread(step: Step): boolean {
+  const helper = helperOf(step);
+  return !!helper?.isAbandoned && helper.loss!.isSettled;
+}
+
 const isInLoser = (step: Step): boolean => step.chain().some(isAbandoned);
 
 /** The node can stop the branch of a race at any moment, and would then leave an unused signal in it. */
@@ -205,7 +214,7 @@ function holdsSignal(wait: Step): boolean {
 }
 
 /** True if the code between the wait and the race may change an outer variable. */
-function mayStore(step: Step): boolean {
+export function mayStore(step: Step): boolean {
   const { places, group, strand } = step;
   const dependents = dependentsOf(step);
   // Before a loss, only the code up to the group has run.
