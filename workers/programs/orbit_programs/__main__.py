@@ -4,6 +4,7 @@ import argparse
 import json
 import os
 import sys
+import traceback
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -30,9 +31,13 @@ def main() -> int:
 
 
 def _run(options: argparse.Namespace, runner: Runner) -> tuple[str, dict[str, int]]:
-    for report in runner.failures(range(options.seed, options.seed + getattr(options, runner.host))):
-        print(f"{report}\n", flush=True)
     title = f"{runner.language.name}, {runner.host}"
+    try:
+        for report in runner.failures(range(options.seed, options.seed + getattr(options, runner.host))):
+            print(f"{report}\n", flush=True)
+    except Exception:  # noqa: BLE001 - the other runners may need an hour to end
+        print(f"FAIL {title} host has stopped\n{traceback.format_exc()}", flush=True)
+        runner.counts["failures"] += 1
     counts = dict(+runner.counts)
     print(f"{title} host: " + "; ".join(f"{what}: {n}" for what, n in counts.items()), flush=True)
     return title, counts
