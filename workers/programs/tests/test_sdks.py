@@ -19,3 +19,8 @@ def test_programs_have_the_properties(language, host):
     if failures := list(runner.failures(range(PROGRAMS[host]))):
         pytest.fail("\n\n".join(failures), pytrace=False)
     assert runner.counts["completed"] > PROGRAMS[host] / 3
+
+
+def test_go_failure_keeps_the_signal_of_a_race_that_an_unread_helper_has_finished():
+    runner = Runner(os.environ["ORBIT_BIN"], LANGUAGES["go"](WORKERS / "go"), Host.SIMULATED, max_shrinks=0)
+    assert list(runner.failures(range(4207, 4208))) == []

@@ -98,7 +98,9 @@ func (r *Replay) cancelWaits(step *Step) {
 	}
 	for _, f := range step.block.unread.sorted() {
 		if f.co != nil {
-			r.revokeHelper(f)
+			if len(f.co.taken) == 1 && f.co.taken[0].spec.Kind == Await {
+				r.revokeHelper(f)
+			}
 		} else if f.Kind() == Await && f.step.isDelivered {
 			r.revoke(f.step)
 		}
