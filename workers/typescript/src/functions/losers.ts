@@ -5,6 +5,7 @@
 // cancels the waits that are members of a race themselves, and this module those inside helpers and blocks.
 //
 // In a branch that may store signals, one that a loser has received cannot go back. It becomes an open item.
+import { PausedLosers } from "./paused-losers.js";
 import type { Strand } from "./promise-graph.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
@@ -69,16 +70,22 @@ export class Losers {
   #finished: Step[] = [];
   /** For some of those, the group inside a helper that has counted the signal. */
   readonly #stalled = new WeakMap<Step, Strand>();
+  readonly #paused: PausedLosers;
 
-  constructor(private readonly replay: Replay) {}
+  constructor(private readonly replay: Replay) {
+    this.#paused = new PausedLosers(replay);
+  }
 
-  onRequest(): void {
+  onRequest(step: Step): void {
+    this.#paused.onRequest(step);
     // The signal has led to a step.
     while (this.#taken.at(-1)?.turn === this.replay.turn) this.#taken.pop();
   }
 
   /** Takes a result that is due. True if it only says that the wait was replaced. */
-  intercepts(step: Step, { error, isRevocable }: StepRecord): boolean {
+  intercepts(step: Step, result: StepRecord): boolean {
+    const { error, isRevocable } = result;
+    this.#paused.onDelivery(step, result);
     if (step.spec.kind !== "await" || step.isCancelled) return false;
     if (isRevocable && step.isLoser && isInRace(step)) this.#unread.push(step);
     const isKept = !error && !isRevocable && isInStoringBranch(step);
@@ -152,6 +159,7 @@ export class Losers {
 
   /** Lists the unused signals that cannot go back. The node itself does that for a block that is stopped or fails. */
   onReturn(block: Step): void {
+    this.#paused.onReturn(block);
     const unused = [...this.#kept.filter(isAbandoned), ...this.#taken.map(({ wait }) => wait).filter(isUnused)];
     for (const wait of unused) {
       if (wait.parent === block && !wait.result?.isRevocable) this.replay.unhandled.list(block, wait.key);

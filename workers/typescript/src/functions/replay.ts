@@ -29,7 +29,6 @@ import { createContext } from "./current.js";
 import { Outbox, SKIPPED } from "./outbox.js";
 import { OuterState } from "./outer-state.js";
 import { Overlaps, retiredOverlap } from "./overlaps.js";
-import { PausedLosers } from "./paused-losers.js";
 import { asMain, calledBy, followPromises, stopFollowingPromises } from "./promise-graph.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
 import { mayHideOuterWrites, Reentry } from "./reentry.js";
@@ -61,7 +60,6 @@ export class Replay {
   readonly unhandled = new UnhandledSignals(this);
   readonly listeners = new Listeners(this);
   readonly losers = new Losers(this);
-  readonly pausedLosers = new PausedLosers(this);
   readonly inserted = new InsertedSteps(this);
   readonly carryOver: CarryOver;
   readonly journal: Journal;
@@ -180,7 +178,6 @@ export class Replay {
     this.#overlaps.onDelivery(step, result);
     this.listeners.onDelivery(step, result);
     this.carryOver.onDelivery(step, result);
-    this.pausedLosers.onDelivery(step, result);
     if (!this.losers.intercepts(step, result)) step.onResult?.(result);
   }
 
@@ -291,8 +288,7 @@ export class Replay {
     if (recorded || !this.options.blockTrial) this.inserted.onRequest(step, recorded);
     this.signals.onRequest(step);
     this.looseEnds.onRequest(step);
-    this.losers.onRequest();
-    this.pausedLosers.onRequest(step);
+    this.losers.onRequest(step);
     this.carryOver.onRequest(step);
     this.#track(step, record);
     if (EFFECTS.includes(kind) || (BLOCKS.includes(kind) && !this.mayEnter(step))) {

@@ -68,7 +68,6 @@ export class StoredSignals {
   /** Call it before the entry that returns from the block, or continues as new. */
   onReturn(block: Step): void {
     this.replay.losers.onReturn(block);
-    this.replay.pausedLosers.onReturn(block);
     for (const [wait, holder] of this.#postponed) if (holder === block) this.#postponed.delete(wait);
     for (const inner of [...(block.block?.open ?? [])]) this.onStop(inner);
     const result = block.parent?.spec.kind === "race" ? block.parent : block;
