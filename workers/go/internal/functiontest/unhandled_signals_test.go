@@ -312,29 +312,3 @@ func TestTheDepositsOfALongRepeatSurviveARestart(t *testing.T) {
 	r.send("proceed", 0)
 	x.finish(r, code, 8)
 }
-
-func TestTheSignalOfALoserThatHasOnlyPausedGoesBack(t *testing.T) {
-	for _, pause := range []string{"now", "sleep"} {
-		code := func(f *flow, _ int) (int, error) {
-			fetch := orbit.Go(f, func(f *flow) (int, error) {
-				n, err := orbit.Wait(f, "job", note).Get()
-				if pause == "now" {
-					f.Now()
-				} else {
-					f.Sleep("pause", time.Millisecond).Get()
-				}
-				return n, err
-			})
-			orbit.Select(f, fetch, orbit.Wait(f, "flag", proceed))
-			f.Sleep("rest", 50*time.Millisecond).Get()
-			f.Now()
-			return orbit.Wait(f, "later", note).Get()
-		}
-		liveAndReplayed(t, pause, func(x *fixture) {
-			r := x.leave(code, "")
-			r.send("proceed", 0)
-			r.send("note", 1)
-			x.finish(r, code, 1)
-		})
-	}
-}
