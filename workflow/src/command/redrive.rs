@@ -232,7 +232,7 @@ fn was_compensated(state: &Execution, key: &str) -> bool {
 /// or open a new attempt.
 pub(super) fn reopened(state: &Execution, tables: &NewerTables, top: &str) -> Vec<Key> {
     let (mut out, mut closed): (Vec<Key>, HashSet<Key>) = (Vec::new(), Default::default());
-    let functions = FunctionProgress::of(state, top);
+    let functions = FunctionProgress::of(state, tables, top);
     for key in by_first_event(state.units.under(top)) {
         let Some(unit) = state.unit(&key) else { continue };
         if key::chain(&key).skip(1).any(|around| closed.contains(around)) {
@@ -272,20 +272,29 @@ fn is_cancelled(unit: &Unit) -> bool {
     unit.error.as_ref().is_some_and(|error| error.code == STEP_CANCELLED)
 }
 
-/// The first events of the newest step and the newest activation of each function. An SDK's own steps do not count.
+/// How far the code of each function has got. An SDK's own steps do not count.
 #[derive(Default)]
 struct FunctionProgress<'a> {
+    /// No step is a reaction to this event or a later one.
     steps: HashMap<&'a str, Seq>,
+    /// The first event of the newest activation.
     activations: HashMap<&'a str, Seq>,
 }
 
 impl<'a> FunctionProgress<'a> {
-    fn of(state: &'a Execution, top: &'a str) -> Self {
+    fn of(state: &'a Execution, tables: &NewerTables, top: &'a str) -> Self {
         let mut progress = Self::default();
         for (key, unit) in state.units.under(top) {
             let Some(function) = function_of(key).filter(|_| !is_internal(key)) else { continue };
-            let newest = if is_activation(key) { &mut progress.activations } else { &mut progress.steps };
-            newest.entry(function).and_modify(|seq| *seq = unit.since.max(*seq)).or_insert(unit.since);
+            let (newest, seq) = if is_activation(key) {
+                (&mut progress.activations, unit.since)
+            } else {
+                let step = tables.compiled_step(key).filter(|_| key::last_segment(key).iteration.is_none());
+                let unseen = step.and_then(|it| it.spec.first_unseen.as_deref());
+                let result = unseen.and_then(|step| tables.result_seq(step, state.unit(step)?));
+                (&mut progress.steps, result.map_or(unit.since, |seq| seq.min(unit.since)))
+            };
+            newest.entry(function).and_modify(|newest| *newest = seq.max(*newest)).or_insert(seq);
         }
         progress
     }

@@ -150,8 +150,8 @@ impl<'a> Update<'a> {
         check_segment(step.rsplit('.').next().unwrap_or_default())?;
         require(function_of(step) == Some(self.function), || "it is outside the function".into())?;
         let spec = StepSpec::parse(added.spec.as_str(), &contract.uses)?;
-        require(spec.label.is_none() && !spec.returns_signal, || {
-            "only the node sets `label` and `returns_signal`".into()
+        require(spec.label.is_none() && !spec.returns_signal && spec.first_unseen.is_none(), || {
+            "only the node sets `label`, `returns_signal` and `first_unseen`".into()
         })?;
         if let Some(recorded) = self.facts.tables.compiled_step(step).map(|compiled| &compiled.spec) {
             let is_same =
@@ -186,7 +186,14 @@ impl<'a> Update<'a> {
     fn with_details(&self, spec: &Payload, kind: AddedKind) -> Payload {
         let label = self.details.label.as_deref().map(|label| &label[..label.floor_char_boundary(LABEL_BYTES_MAX)]);
         let returns_signal = self.details.seen.is_some() && kind == AddedKind::Await;
-        let added = [("label", label.map(Json::from)), ("returns_signal", returns_signal.then_some(Json::Bool(true)))];
+        // An effect counts as a reaction to all results, because `seen` omits those of late steps.
+        let seen = self.details.seen.filter(|_| !kind.is_effect());
+        let first_unseen = seen.and_then(|seen| self.facts.tables.results_since(self.function, seen).next());
+        let added = [
+            ("label", label.map(Json::from)),
+            ("returns_signal", returns_signal.then_some(Json::Bool(true))),
+            ("first_unseen", first_unseen.map(|link| Json::from(&*link.step))),
+        ];
         let mut added = added.into_iter().filter_map(|(name, value)| Some((name.to_owned(), value?))).peekable();
         let fields = added.peek().and_then(|_| serde_json::from_str::<Map<_, _>>(spec.as_str()).ok());
         let Some(mut fields) = fields else { return spec.clone() };

@@ -82,6 +82,8 @@ pub(crate) struct StepSpec {
     pub label: Option<String>,
     /// True for a wait whose signal goes back to the buffer if it has no effect.
     pub returns_signal: bool,
+    /// The step with the first result that the code had yet to get when it added this one.
+    pub first_unseen: Option<String>,
     /// The worker's build, if its code agrees with all finished blocks.
     pub build_id: String,
     /// The time of a `value` in the origin of a rerun.

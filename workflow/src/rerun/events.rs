@@ -82,6 +82,7 @@ fn adding(origin: &RunState, kept: &KeptUnit<'_>) -> Option<(Seq, Event)> {
     // The input or the version may have changed, so the worker must verify all kept blocks.
     spec.remove("build_id");
     spec.remove("kept_unknown");
+    spec.remove("first_unseen");
     if kept.extent != Extent::Partial && kept.unit.opened && origin.has_unknown_outcome(&kept.source, kept.unit) {
         spec.insert("kept_unknown".to_owned(), true.into());
     }

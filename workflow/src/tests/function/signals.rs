@@ -125,6 +125,26 @@ fn redrive_ignores_the_steps_that_an_sdk_has_added_for_itself() {
 }
 
 #[test]
+fn redrive_ignores_a_step_without_an_effect_that_the_code_added_before_it_got_the_failure() {
+    const PUBLISH: &str = r#"{"kind":"publish"}"#;
+    let cases = [
+        (WAIT, false, Status::Scheduled),
+        (PUBLISH, false, Status::Scheduled),
+        (PUBLISH, true, Status::Failed),
+        (TASK, false, Status::Failed),
+    ];
+    for (spec, has_got_failure, expected) in cases {
+        let mut run = activated();
+        run.add("main.pay@1", TASK).add("main.shown@1", PUBLISH);
+        let before = run.run.state().newest_cursor("main");
+        let after = run.fail("main.pay@1", "DOWN").run.state().newest_cursor("main");
+        run.update_after(if has_got_failure { after } else { before }, adding("main.next@1", spec, "1"));
+        run.update(FunctionEntry::Rethrow("main".into(), "main.pay@1".into())).redrive(RedriveAction::Retry);
+        assert_eq!(run.status("main.pay@1"), expected, "{spec} {has_got_failure}");
+    }
+}
+
+#[test]
 fn signal_that_a_stopped_block_has_collected_is_an_item_only_if_it_began_work() {
     let collecting = r#"{"kind":"await","target":"go","excerpt":"collected"}"#;
     for (spec, has_begun_work, items) in [(collecting, false, 0), (collecting, true, 1), (WAIT, false, 1)] {
