@@ -30,13 +30,17 @@ func (r run) wantListed(want string) {
 		}
 	}
 	equal(r.t, strings.Join(waits, " "), want)
+	equal(r.t, r.openItems(), len(waits))
+}
+
+func (r run) openItems() (count int) {
+	r.t.Helper()
 	effects, err := node.Client.Stub().GetEffects(r.t.Context(), &apipb.GetEffectsRequest{ExecutionId: r.ID})
 	check(r.t, err)
-	items := 0
 	for _, ledger := range effects.Ledgers {
-		items += len(ledger.OpenItems)
+		count += len(ledger.OpenItems)
 	}
-	equal(r.t, items, len(waits))
+	return count
 }
 
 func on(f *flow, name string, signal orbit.Signal[int], handle func(f *flow, payload int)) *orbit.Future[int] {
@@ -311,4 +315,40 @@ func TestTheDepositsOfALongRepeatSurviveARestart(t *testing.T) {
 	r := x.leave(code, "close")
 	r.send("proceed", 0)
 	x.finish(r, code, 8)
+}
+
+func TestTheSignalOfALoserThatHasOnlyPausedIsAnOpenItem(t *testing.T) {
+	pauses := map[string]func(f *flow){
+		"now":   func(f *flow) { f.Now() },
+		"sleep": func(f *flow) { f.Sleep("pause", time.Millisecond).Get() },
+	}
+	for name, pause := range pauses {
+		for _, waitsAgain := range []bool{false, true} {
+			code := func(f *flow, _ int) (int, error) {
+				var hasPaused bool
+				fetch := orbit.Go(f, func(f *flow) (int, error) {
+					n, err := orbit.Wait(f, "job", note).Get()
+					pause(f)
+					hasPaused = true
+					return n, err
+				})
+				orbit.Select(f, fetch, orbit.Wait(f, "flag", proceed))
+				f.WaitUntil(func() bool { return hasPaused })
+				if waitsAgain {
+					return orbit.Wait(f, "later", note).Get()
+				}
+				return 2, nil
+			}
+			liveAndReplayed(t, fmt.Sprint(name, waitsAgain), func(x *fixture) {
+				r := x.leave(code, "")
+				r.send("proceed", 0)
+				r.send("note", 1)
+				if waitsAgain {
+					r.send("note", 2)
+				}
+				x.finish(r, code, 2)
+				equal(x.T, r.openItems(), 1)
+			})
+		}
+	}
 }
