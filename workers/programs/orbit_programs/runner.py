@@ -16,7 +16,7 @@ from .properties import Kind, Violation, violations
 from .shrinker import shrink
 
 # Each batch starts and warms up its own processes. `orbit test` gives a worker only 30 s to load its programs.
-BATCH_SIZES = {Host.SIMULATED: 250, Host.NODE: 200}
+BATCH_SIZES = {Host.SIMULATED: 200, Host.NODE: 200}
 CONCURRENT_BATCHES = 2
 HOSTS = {Host.SIMULATED: simulated_host.run, Host.NODE: node_host.run}
 
