@@ -44,13 +44,19 @@ BLOCKS = {
 # `orbit test` runs no body, and does not look into finished blocks.
 NODE_FORMS = (Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.OUTER_FLAG, Form.OUTER_TOTAL)
 # These have fixed places in the function's own body.
-PLACED_FORMS = (Form.GATE, Form.COUNT, Form.DEADLINE, Form.WATCH, *COLLECTORS, *LAST_LISTENERS)
+PLACED_FORMS = (Form.GATE, Form.COUNT, Form.DEADLINE, Form.WATCH, Form.PREFETCH, *COLLECTORS, *LAST_LISTENERS)
 COMMON_FORMS = (Form.STEP, Form.STEP, Form.CALL, Form.SCOPE, Form.PUBLISH)
 
 
 def generate(seed: int, host: Host) -> Case:
     random = Random(f"{host} {seed}")
     generator = _Generator(random, host)
+    case = _case(seed, host, generator, random)
+    # No edit concerns this statement.
+    return replace(case, program=generator.with_prefetch(case.program))
+
+
+def _case(seed: int, host: Host, generator: "_Generator", random: Random) -> Case:
     body = generator.block(0, random.randint(2, 4))
     program = Program(body, runs=random.choice((1, 1, 1, 2)))
     if host is Host.SIMULATED:
@@ -109,6 +115,12 @@ class _Generator:
             return program
         listener = Statement(self._random.choice(LAST_LISTENERS), next(self._ids))
         return replace(program, body=(*program.body, listener))
+
+    def with_prefetch(self, program: Program) -> Program:
+        """Begins the body with a helper that waits for a signal, and whose result no code reads."""
+        if self._random.random() >= 0.08:
+            return program
+        return replace(program, body=(Statement(Form.PREFETCH, next(self._ids)), *program.body))
 
     def with_watch(self, program: Program) -> tuple[Program, Edit]:
         """Begins the body with a read of what a timer changes later, and puts a late step before that read."""

@@ -136,7 +136,7 @@ class _Interpreter:
                 raise _Failed
             case Form.SLEEP | Form.OVERDUE_SLEEP | Form.PUBLISH | Form.MALFORMED_WAIT:
                 return v
-            case Form.FLAG | Form.TALLY | Form.GUARD | Form.STALL:
+            case Form.FLAG | Form.TALLY | Form.GUARD | Form.STALL | Form.PREFETCH:
                 return v
             case Form.GATE:
                 self._report(it, label)

@@ -80,6 +80,7 @@ class Form(StrEnum):
     SPAWN = auto()
     OUTER_FLAG = auto()
     OUTER_TOTAL = auto()
+    PREFETCH = auto()
 
 
 CHARGES = (Form.STEP, Form.CALL, Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.CAMEL_CASE)
@@ -99,6 +100,7 @@ OWN_SIGNALS = {
     **dict.fromkeys(COLLECTORS, "item"),
     Form.COUNT: "vote",
     Form.DEADLINE: "bid",
+    Form.PREFETCH: "spare",
 }
 
 Block = tuple["Statement", ...]

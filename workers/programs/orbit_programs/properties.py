@@ -198,6 +198,8 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     forms = {SDK_STATEMENT: Form.WAIT} | {it.id: it.form for it in case.program.statements()}
     received = {payload for _, payload in _received(expected, seen)} | set(seen.listed_signals)
     received |= {payload for id, payload in valid if forms[id] in LAST_LISTENERS and forms[id] is not Form.STALL}
+    # A redrive would continue the helper with its signal.
+    received |= {payload for id, payload in valid if forms[id] is Form.PREFETCH and seen.status is Status.FAILED}
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
     # The same holds for one of several concurrent tasks or scopes.
     statements = list(case.program.statements())

@@ -5,7 +5,7 @@ from typing import Any
 
 from .program import ITEMS, REPEATED, Block, Program
 
-NUMBERED = ("left", "right", "note", "go", "stop", "item", "vote", "bid")
+NUMBERED = ("left", "right", "note", "go", "stop", "item", "vote", "bid", "spare")
 FIRST_PAYLOADS = {signal: 1000 * number for number, signal in enumerate(NUMBERED, 1)}
 COUNTED = ("vote", "bid")
 """The code counts these, so the hosts send more of them."""

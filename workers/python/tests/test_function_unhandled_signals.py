@@ -356,3 +356,62 @@ async def test_signal_of_a_loser_that_has_only_paused_is_listed(app, either, pau
 
     result, listed = await run(app, code, [(name, "_ab".index(name)) for name in order], either)
     assert (result, listed) == expected
+
+
+class Inbox:
+    def __init__(self, ctx):
+        self.ctx, self.seen = ctx, []
+
+    async def tagged(self):
+        return "job", await job(self.ctx)
+
+    async def raced(self):
+        return "job", await job_of_race(self.ctx)
+
+    async def in_a_task(self):
+        return "job", await job_of_native_race(self.ctx)
+
+    async def after_a_step(self):
+        await self.ctx.publish("asked", True)
+        return "job", await job(self.ctx)
+
+    async def stamped(self):
+        return await job(self.ctx), await self.ctx.now()
+
+    async def in_doubt(self):
+        return self.seen, (await job(self.ctx)).bit_length()
+
+    async def stored(self):
+        self.seen.append(await job(self.ctx))
+        return "job"
+
+    async def discarded(self):
+        await job(self.ctx)
+
+
+@pytest.mark.parametrize("end", ["return", "continue"])
+@pytest.mark.parametrize(
+    ("helper", "expected"),
+    [
+        *((it, (1, [])) for it in ("tagged", "raced", "after_a_step")),
+        *((it, (2, [1])) for it in ("stamped", "in_doubt", "in_a_task")),
+        *((it, (2, [])) for it in ("stored", "discarded")),
+    ],
+)
+async def test_signal_of_a_helper_whose_result_is_unread_goes_back_or_is_listed(app, either, helper, end, expected):
+    async def code(_, ctx):
+        async def prefetch():
+            task = asyncio.create_task(getattr(Inbox(ctx), helper)())
+            await ctx.sleep("rest", "50ms")
+            for _ in range(3):
+                await ctx.step("work", lambda: 0)
+            del task
+
+        if ctx.run == 1:
+            await ctx.wait_for_signal("close", CLOSE)
+            await (ctx.scope("prefetch", prefetch) if end == "return" else prefetch())
+            if end == "continue":
+                ctx.continue_as_new(0)
+        return await ctx.wait_for_signal("later", B)
+
+    assert await run(app, code, [("b", 1), ("b", 2)], either) == expected

@@ -420,3 +420,41 @@ for (const [mode, options] of Object.entries(WORKERS)) {
     });
   }
 }
+
+const nextJob = (ctx) => ctx.waitForSignal("job", job);
+/** Each helper, the signal that the next wait gets, and the number of listed signals. */
+const UNREAD_HELPERS = [
+  ["then", (ctx) => nextJob(ctx).then((value) => ({ value })), 1, 0],
+  ["tagged", async (ctx) => ["job", await ctx.waitForSignal("job", job)], 1, 0],
+  ["passed on", async (ctx) => ctx.waitForSignal("job", job), 1, 0],
+  ["raced", async (ctx) => await ctx.race("next", { job: () => ctx.waitForSignal("job", job) }), 1, 0],
+  ["raced in doubt", async (ctx) => await ctx.race("next", { job: () => nextJob(ctx) }), 2, 1],
+  ["stamped", async (ctx) => [await ctx.waitForSignal("job", job), await ctx.now()], 2, 1],
+  ["in doubt", (ctx, seen) => nextJob(ctx).then((value) => [seen.includes(value)]), 2, 1],
+  ["pushed", (ctx, seen) => nextJob(ctx).then((value) => seen.push(value)), 2, 0],
+  ["assigned", (ctx, seen) => nextJob(ctx).then((value) => (seen[0] = value)), 2, 0],
+  ["discarded", async (ctx) => void (await ctx.waitForSignal("job", job)), 2, 0],
+];
+
+for (const [mode, options] of Object.entries(WORKERS)) {
+  for (const [[name, helper, ...expected], end] of UNREAD_HELPERS.flatMap((it) => [0, 1].map((end) => [it, end]))) {
+    const title = `${name}, ${end ? "continueAsNew" : "return"}, ${mode}`;
+    test(`the signal of a helper whose result is unread goes back or is listed: ${title}`, LIMIT, async (t) => {
+      const code = async (_, ctx) => {
+        async function prefetch() {
+          void helper(ctx, []);
+          await ctx.sleep("rest", 50);
+          for (const number of [1, 2, 3]) await work(ctx, number);
+        }
+        if (ctx.run === 1) {
+          await ctx.waitForSignal("close", close);
+          await (end ? prefetch() : ctx.scope("prefetch", prefetch));
+          if (end) await ctx.continueAsNew(0);
+        }
+        return await ctx.waitForSignal("later", job);
+      };
+      const { result, listed } = await play(t, options, code, "job=1 job=2 close");
+      assert.deepEqual([result, listed.length], expected);
+    });
+  }
+}

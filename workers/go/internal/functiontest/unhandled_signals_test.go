@@ -352,3 +352,50 @@ func TestTheSignalOfALoserThatHasOnlyPausedIsAnOpenItem(t *testing.T) {
 		}
 	}
 }
+
+func TestTheSignalOfAHelperWhoseResultIsUnreadGoesBackOrIsListed(t *testing.T) {
+	job := func(f *flow) (int, error) { return orbit.Wait(f, "job", note).Get() }
+	cases := map[string]struct {
+		helper      func(f *flow) (int, error)
+		next, items int
+	}{
+		"plain":        {job, 1, 0},
+		"after a step": {func(f *flow) (int, error) { f.Publish("asked", true); return job(f) }, 1, 0},
+		"stamped":      {func(f *flow) (int, error) { n, err := job(f); f.Now(); return n, err }, 2, 1},
+		"discarded":    {func(f *flow) (int, error) { _, err := job(f); return 0, err }, 2, 0},
+	}
+	for name, c := range cases {
+		for _, end := range []string{"return", "continue", "cancel"} {
+			liveAndReplayed(t, name+"/"+end, func(x *fixture) {
+				prefetch := func(f *flow) (int, error) {
+					helper := orbit.Go(f, c.helper)
+					f.Sleep("rest", 50*time.Millisecond).Get()
+					for range 3 {
+						x.do(f, "work").Get()
+					}
+					if end == "cancel" {
+						helper.Cancel()
+					}
+					return 0, nil
+				}
+				code := func(f *flow, _ int) (int, error) {
+					if end == "return" {
+						orbit.Scope(f, "prefetch", prefetch).Get()
+					} else if f.Run() == 1 {
+						if prefetch(f); end == "continue" {
+							return 0, f.ContinueAsNew(0)
+						}
+					}
+					return orbit.Wait(f, "later", note).Get()
+				}
+				r := x.leave(code, "")
+				r.send("note", 1, 2)
+				x.release(code, orbit.Uses(remote))
+				r.wantRedriven(c.next)
+				// A signal that stays in the buffer is an item too.
+				equal(x.T, r.openItems(), c.items+2-c.next)
+				x.wantEffects("work work work")
+			})
+		}
+	}
+}

@@ -1,6 +1,9 @@
 package replay
 
-import "slices"
+import (
+	"reflect"
+	"slices"
+)
 
 // The node returns the signals of the results after an entry's seen. It cannot know of a delivered result that no code
 // has read, so those are cancelled here. A replay needs no record of that choice: the step then has the result
@@ -98,7 +101,7 @@ func (r *Replay) cancelWaits(step *Step) {
 	}
 	for _, f := range step.block.unread.sorted() {
 		if f.co != nil {
-			if len(f.co.taken) == 1 && f.co.taken[0].spec.Kind == Await {
+			if f.isLoser && len(f.co.taken) == 1 && f.co.taken[0].spec.Kind == Await {
 				r.revokeHelper(f)
 			}
 		} else if f.Kind() == Await && f.step.isDelivered {
@@ -114,14 +117,22 @@ func (r *Replay) cancelWaits(step *Step) {
 	}
 }
 
-// revokeHelper gives back the signal of a finished coroutine that has lost a Select, and has only waited for it.
+// revokeHelper gives back the signal of a finished coroutine whose result no code has read, and that has not acted on it.
 func (r *Replay) revokeHelper(f *Future) bool {
 	co := f.co
-	if f.finished == 0 || !f.isLoser || co.hasActed || len(co.taken) != 1 || !r.mayRevoke(co.taken[0]) {
+	isUnused := f.finished > 0 && (f.isLoser && !co.hasActed || f.hasValue() && (!co.hasActed || co.hasOnlyWaited()))
+	if !isUnused || len(co.taken) != 1 || !r.mayRevoke(co.taken[0]) {
 		return false
 	}
 	r.takeBack(co.taken[0])
 	return true
+}
+
+// hasValue is true if a coroutine has returned a value for which no code waits. One that returns zero is a listener.
+func (f *Future) hasValue() bool {
+	outcome := f.result.Outcome
+	return outcome != nil && outcome.Err == nil && outcome.Value != nil && !reflect.ValueOf(outcome.Value).IsZero() &&
+		len(f.waiters) == 0
 }
 
 // mayRevoke is false while later steps are recorded. Entries are applied in order, so the result stands.

@@ -242,7 +242,7 @@ export class Listeners {
     if (isSignal || step.spec.kind === "await") {
       const cause = step.handling && { handling: step.handling, isOfListener: step.isOfListener };
       const { key, parent, places, work } = step;
-      const takers = this.#takersOf(step, payload);
+      const takers = this.takersOf(step, payload);
       if (parent!.parent) (parent!.takers ??= []).push(...takers);
       const place = step.spec.kind === "await" ? places[0] : undefined;
       const newest = new Handling(key, parent!, taskOf(step), this.replay.turn, cause, place, work, takers);
@@ -269,7 +269,7 @@ export class Listeners {
     return spec.kind === "await" ? [spec.target!] : [...(this.#waitingBlocks.get(namePath(key)) ?? [])];
   }
 
-  #takersOf({ key, spec, takers = [] }: Step, payload = "{}"): string[] {
+  takersOf({ key, spec, takers = [] }: Step, payload = "{}"): string[] {
     if (spec.kind === "await") return [key];
     const all = [...new Set([...(this.#recordedTakers.get(key) ?? []), ...takers])];
     if (spec.kind !== "race") return all;

@@ -5,12 +5,12 @@
 // cancels the waits that are members of a race themselves, and this module those inside helpers and blocks.
 //
 // In a branch that may store signals, one that a loser has received cannot go back. It becomes an open item.
-import { PausedLosers } from "./paused-losers.js";
 import type { Strand } from "./promise-graph.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import { changesOuterState, functionAt } from "./source-text.js";
 import type { Step } from "./step.js";
+import { UnreadHelpers } from "./unread-helpers.js";
 
 /** The helper that waits for the step, if it has lost a race. */
 function helperOf(step: Step): Strand | undefined {
@@ -18,7 +18,7 @@ function helperOf(step: Step): Strand | undefined {
   return top?.loss && top;
 }
 
-function dependentsOf({ strand, group, listeners }: Step): Strand[] {
+export function dependentsOf({ strand, group, listeners }: Step): Strand[] {
   return (listeners === 1 && (group ?? strand)?.dependents()) || [];
 }
 
@@ -70,14 +70,14 @@ export class Losers {
   #finished: Step[] = [];
   /** For some of those, the group inside a helper that has counted the signal. */
   readonly #stalled = new WeakMap<Step, Strand>();
-  readonly #paused: PausedLosers;
+  readonly #helpers: UnreadHelpers;
 
   constructor(private readonly replay: Replay) {
-    this.#paused = new PausedLosers(replay);
+    this.#helpers = new UnreadHelpers(replay);
   }
 
   onRequest(step: Step): void {
-    this.#paused.onRequest(step);
+    this.#helpers.onRequest(step);
     // The signal has led to a step.
     while (this.#taken.at(-1)?.turn === this.replay.turn) this.#taken.pop();
   }
@@ -85,7 +85,7 @@ export class Losers {
   /** Takes a result that is due. True if it only says that the wait was replaced. */
   intercepts(step: Step, result: StepRecord): boolean {
     const { error, isRevocable } = result;
-    this.#paused.onDelivery(step, result);
+    this.#helpers.onDelivery(step, result);
     if (step.spec.kind !== "await" || step.isCancelled) return false;
     if (isRevocable && step.isLoser && isInRace(step)) this.#unread.push(step);
     const isKept = !error && !isRevocable && isInStoringBranch(step);
@@ -159,7 +159,7 @@ export class Losers {
 
   /** Lists the unused signals that cannot go back. The node itself does that for a block that is stopped or fails. */
   onReturn(block: Step): void {
-    this.#paused.onReturn(block);
+    this.#helpers.onReturn(block);
     const unused = [...this.#kept.filter(isAbandoned), ...this.#taken.map(({ wait }) => wait).filter(isUnused)];
     for (const wait of unused) {
       if (wait.parent === block && !wait.result?.isRevocable) this.replay.unhandled.list(block, wait.key);
@@ -223,16 +223,18 @@ function holdsSignal(wait: Step): boolean {
 
 /** True if the code between the wait and the race may change an outer variable. */
 export function mayStore(step: Step): boolean {
-  const { places, group, strand } = step;
+  const { group, strand } = step;
   const dependents = dependentsOf(step);
   // Before a loss, only the code up to the group has run.
   const lineage = dependents.at(-1)?.loss ? dependents : group ? [] : [strand!];
+  const top = lineage.at(-1);
+  return (!!top?.loss && top.loss.member !== top) || codeOf(step, lineage).some((it) => !it || changesOuterState(it));
+}
+
+/** The callbacks and functions of these dependents of the step. An unknown one is undefined. */
+export function codeOf({ places, group }: Step, lineage: Strand[]): unknown[] {
   const groups = new Set([group, ...lineage.map((it) => it.group?.result)]);
   const callbacks = lineage.flatMap(({ callback }) => callback ?? []);
   const functions = places.slice(0, lineage.filter((it) => !groups.has(it)).length - callbacks.length).map(functionAt);
-  const top = lineage.at(-1);
-  return (
-    (!!top?.loss && top.loss.member !== top) ||
-    [...callbacks, ...functions].some((code) => !code || changesOuterState(code))
-  );
+  return [...callbacks, ...functions];
 }

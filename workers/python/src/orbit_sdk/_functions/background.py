@@ -30,7 +30,7 @@ def note_start(replay: "Replay", request: Request) -> None:
     request.turn = replay.turn
     replay.listeners.note_start(request)
     replay.losers.note_start()
-    replay.paused_losers.note_start(request)
+    replay.unread_helpers.note_start(request)
     replay.carry_over.note_start(request)
     waiting = request if request.kind in WAITS else None
     while waiting:

@@ -42,12 +42,16 @@ def plainly_writes_outside(body: object) -> bool:
 
 
 def may_write_when_resumed(coroutine: Any) -> bool:
-    """The same for a suspended coroutine, and those that it awaits."""
+    return writes_when_resumed(coroutine).may_write
+
+
+def writes_when_resumed(coroutine: Any) -> "_Search":
+    """Both judgements for a suspended coroutine, and those that it awaits."""
     search = _Search()
     for frame in frames_of(coroutine):
         if not _is_library(frame.f_globals.get("__name__")):
             search.visit_code(frame.f_code, frame.f_locals, frame.f_globals)
-    return search.may_write
+    return search
 
 
 @dataclass

@@ -28,12 +28,12 @@ from .loop import SCOPE, Loop, Scope
 from .losers import Losers
 from .names import blocks_around, name_path
 from .overlaps import Overlaps
-from .paused_losers import PausedLosers
 from .results import Results
 from .signals import COLLECTED, Signals, is_collected, unhandled_entry
 from .step import Abort, Request, source_line
 from .trials import Trials
 from .unread import UnreadResults
+from .unread_helpers import UnreadHelpers
 
 IDLE_SECONDS = 300.0
 
@@ -74,7 +74,7 @@ class Replay:
         self.unread = UnreadResults(self)
         self.listeners = Listeners(self)
         self.losers = Losers(self)
-        self.paused_losers = PausedLosers()
+        self.unread_helpers = UnreadHelpers(self)
         self.overlaps = Overlaps(self)
         self.carry_over = CarryOver(self)
         self.gate = Gate(self.outbox, self.is_void)
@@ -264,7 +264,7 @@ class Replay:
             if scope.has_failed:
                 self.unread.give_back_beside(scope)
             else:
-                unhandled = [*unhandled, *self.losers.kept_in(scope), *self.paused_losers.unused_in(scope)]
+                unhandled = [*unhandled, *self.losers.kept_in(scope), *self.unread_helpers.settle(scope)]
             self.kept.end(scope, entry)
             self._close_scope(scope)
             # A signal that goes back reaches a later wait, so it is not listed.

@@ -108,7 +108,7 @@ class Results:
         replay.overlaps.note_delivery(request, result)
         replay.listeners.note_delivery(request, result)
         replay.carry_over.note_delivery(request, result)
-        replay.paused_losers.note_delivery(request, result)
+        replay.unread_helpers.note_delivery(request, result)
         if replay.losers.intercepts(request, result):
             return
         if replay.trials and request.late and not request.is_skipped:
