@@ -117,7 +117,7 @@ func (r *Replay) cancelWaits(step *Step) {
 	}
 }
 
-// revokeHelper gives back the signal of a finished coroutine whose result no code has read, and that has not acted on it.
+// revokeHelper gives back the signal of a finished coroutine that has not acted on it, if no code has read its result.
 func (r *Replay) revokeHelper(f *Future) bool {
 	co := f.co
 	isUnused := f.finished > 0 && (f.isLoser && !co.hasActed || f.hasValue() && (!co.hasActed || co.hasOnlyWaited()))
