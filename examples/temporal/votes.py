@@ -35,6 +35,7 @@ async def ballot(quorum: int, ctx: FunctionContext) -> list[str]:
         changed.set()
 
     on_signal(vote, on_vote)
+    await ctx.now()  # The handlers first get all signals that have arrived already.
     if not await wait_condition(lambda: len(voted_at) >= quorum, 3600):
         raise Failure("NO_QUORUM")
     return list(voted_at)
