@@ -7,6 +7,7 @@ from enum import StrEnum, auto
 from typing import Any
 
 from .history import Event, Run, in_code_order, name_of, read_runs
+from .program import PERIOD_MS
 
 REFUSED_CODE = "REFUSED"
 """The preludes replace a function that the SDK refuses to register with one that fails with this code."""
@@ -105,9 +106,11 @@ def _redelivered_signals(runs: Sequence[Run]) -> Iterator[int]:
     for run in runs:
         for name, period in run.results.items():
             if match := re.fullmatch(r"(?:tally|guard)_period(\d+)", name):
+                # A sleep ends at its time, even if its timer fires later.
+                due_ms = run.added_ms[name] + PERIOD_MS
                 for signal in run.signals.values():
                     is_returned = any(it.statement == int(match[1]) and it.is_returned for it in signal.takes)
-                    if signal.seq < period["seq"] and is_returned:
+                    if signal.seq < period["seq"] and signal.at_ms <= due_ms and is_returned:
                         yield signal.payload
 
 

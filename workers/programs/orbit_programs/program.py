@@ -15,6 +15,8 @@ DUE_DAY = 2
 """The day of the date in a typed result."""
 WINDOW_MS = 40
 """The time from a clock reading to the deadline that the code derives from it."""
+PERIOD_MS = 50
+"""The last sleep beside a listener without steps."""
 PROBES = ("nap", "work")
 """The names of the sleep and the step after which the code reports a count of signals."""
 

@@ -82,5 +82,8 @@ def test_tally_has_counted_only_the_signals_that_arrived_in_its_period():
         "ResultReleased main.tally_period1@1",
         "SignalReturned main.tally1@1 signal_seq=3",
     )
-    assert read(*START, end, *returned).redelivered_signals == [1000]
-    assert read(START[0], end, START[2], *returned).redelivered_signals == []
+    begin = (START[0], "StepAdded main.tally_period1@1")
+    assert read(*begin, START[2], end, *returned).redelivered_signals == [1000]
+    assert read(*begin, end, START[2], *(it.replace("=3", "=4") for it in returned)).redelivered_signals == []
+    late = "".join(f"   0.051s x {line}\n" for line in (START[2], end, *returned))
+    assert read_report("".join(f"   0.000s x {line}\n" for line in begin) + late, {}).redelivered_signals == []
