@@ -10,7 +10,7 @@ use crate::event::working::{
     WorkflowRedriven, WorkflowResumed, WorkflowTimeoutReached,
 };
 use crate::event::{CloseReason, RedriveAction, UncertainReason};
-use crate::function::is_activation;
+use crate::function::{is_activation, is_added};
 use crate::key::{Key, ROOT};
 use crate::state::function::is_inline;
 use crate::state::{Status, Work};
@@ -60,6 +60,8 @@ impl<'a> Simulation<'a> {
 
     pub(super) fn apply(&mut self, input: Input<'a>) {
         match input {
+            // In a pause, a later result has made it fire.
+            Input::Timer(step, _) if is_added(&step) => self.emit(TimerFired { step }.into()),
             Input::Timer(..) | Input::Timeout(_) if self.state.head.paused => self.deferred.push(input),
             Input::Timer(step, _) => self.emit(TimerFired { step }.into()),
             Input::Timeout(_) => self.emit(WorkflowTimeoutReached {}.into()),

@@ -7,7 +7,7 @@ use crate::decide::creation::NextDefinition;
 use crate::decide::facts::Facts;
 use crate::decide::work_queue::WorkQueue;
 use crate::definition::extras::LoadedDefinition;
-use crate::event::working::{Event, StepScheduled, StepSucceeded};
+use crate::event::working::{Event, StepScheduled, StepSucceeded, TimerFired};
 use crate::key::Key;
 use crate::state::InputRow;
 use crate::state::run_state::RunState;
@@ -62,6 +62,24 @@ impl CommandContext<'_> {
         self.emit(StepSucceeded::new(step, attempt, Some(output)));
     }
 
+    /// Call it before a result is recorded. A pause fires no timer by itself, so that result would overtake those of
+    /// functions.
+    pub(super) fn fire_earlier_timers(&mut self) {
+        for step in self.run.facts(self.now_ms).timers_due_in_pause() {
+            if self.state().timer_runs(&step) && !self.run.facts(self.now_ms).is_stopped(&step) && !self.is_full() {
+                self.emit(TimerFired { step });
+                while let Some(event) = self.next_decision() {
+                    self.emit(event);
+                }
+            }
+        }
+    }
+
+    fn next_decision(&mut self) -> Option<Event> {
+        let (facts, work_queue, next_definition) = self.facts_and_queue();
+        work_queue.next_with(facts, next_definition)
+    }
+
     fn facts_and_queue(&mut self) -> (Facts<'_>, &mut WorkQueue, Option<&NextDefinition>) {
         let Run { definition, execution_id, state, work_queue, limits, next_definition, keys, .. } = &mut *self.run;
         (
@@ -78,8 +96,7 @@ impl CommandContext<'_> {
     /// Emits events until no rule applies or the batch is full.
     pub(super) fn settle(mut self) -> Batch {
         while !self.is_full() {
-            let (facts, work_queue, next_definition) = self.facts_and_queue();
-            match work_queue.next_with(facts, next_definition) {
+            match self.next_decision() {
                 Some(event) => self.emit(event),
                 None => return Batch { events: self.events, unfinished: false },
             }

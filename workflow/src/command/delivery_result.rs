@@ -74,6 +74,7 @@ impl Command for DeliveryResult<'_> {
         if context.state().is_over() || !waits {
             return Err(Refusal::NotInFlight);
         }
+        context.fire_earlier_timers();
         let (step, attempt) = (Key::from(self.unit), self.attempt);
         match self.result {
             Err(error) => context.attempt_failed(&step, error, false),

@@ -72,6 +72,7 @@ impl CommandContext<'_> {
             self.note_late_result(token, kind, &unit);
             ResultAnswer::refused("the execution is over")
         } else {
+            self.fire_earlier_timers();
             take(self, &unit, attempt)
         };
         if !self.run.results.contains(&token.seq) && !failpoint::is_active(Failpoint::DedupForgotten) {

@@ -35,6 +35,26 @@ impl Facts<'_> {
         due.filter(|timer| self.overdue_beside_keyed_wait(timer).is_some()).cloned().collect()
     }
 
+    /// The sleeps and waits of functions whose time has passed during a pause, earliest first.
+    pub(crate) fn timers_due_in_pause(&self) -> Vec<Key> {
+        if !self.state.head.paused || self.rules < 3 || self.extras.functions.is_empty() {
+            return Vec::new();
+        }
+        let mut due = Vec::from_iter(self.state.timers.iter().filter_map(|(step, timer)| {
+            let at_ms = timer.fire_at_ms.filter(|at_ms| *at_ms <= self.now_ms)?;
+            let since = self.unit(step)?.since;
+            let may_fire = self.is_timed_step(step) && self.overdue_beside_keyed_wait(step).is_none();
+            may_fire.then(|| (at_ms, since, step.clone()))
+        }));
+        due.sort_unstable();
+        due.into_iter().map(|(.., step)| step).collect()
+    }
+
+    /// True for a sleep or a wait of a function.
+    pub(super) fn is_timed_step(&self, step: &str) -> bool {
+        matches!(self.tables.added_kind(step), Some(AddedKind::Sleep | AddedKind::SleepUntil | AddedKind::Await))
+    }
+
     /// The start of the function's newest keyed wait that is open.
     pub(super) fn newest_keyed_wait_ms(&self, function: &str) -> Option<u64> {
         self.function(function).filter(|(_, contract)| !contract.uses.keyed_signals.is_empty())?;

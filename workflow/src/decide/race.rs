@@ -16,6 +16,11 @@ impl Facts<'_> {
         key::chain(path).take(2).any(is_race) && self.tables.orders_results()
     }
 
+    /// True if the node is a sleep or wait of a function, and its timer has fired.
+    pub(super) fn is_fired_step(&self, node: &Node) -> bool {
+        matches!(node, Node::Unit(path) if self.state.timer_fired(path) && self.is_timed_step(path))
+    }
+
     /// True if the node is a block or `for` with `done_when`, or lies inside one.
     pub(super) fn is_in_race(&self, node: &Node) -> bool {
         let path = match node {

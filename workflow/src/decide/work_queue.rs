@@ -101,11 +101,11 @@ impl WorkQueue {
         None
     }
 
-    /// The next outcome in a race. Any other event waits for the resume, which queues its node again.
+    /// The next outcome in a race, or of a function's timer. Any other event waits for the resume, which queues its node again.
     fn next_in_pause(&mut self, facts: Facts<'_>) -> Option<Event> {
         while let Some((_, node)) = self.nodes.first_key_value() {
             let node = node.clone();
-            let is_added = facts.is_in_added_race(&node);
+            let is_added = facts.is_in_added_race(&node) || facts.is_fired_step(&node);
             let event = (is_added || facts.is_in_race(&node)).then(|| self.decide_at(facts, &node)).flatten();
             if let Some(outcome) = event.filter(if is_added { decides_added_race } else { is_outcome }) {
                 return Some(outcome);

@@ -1,6 +1,7 @@
 //! Code that is behind gets signals and other results in the order of the history.
 
 use super::*;
+use crate::backtest::backtest;
 use crate::command::release::ReleaseNext;
 use crate::command::{Pause, Resume, TimerDue};
 use crate::ledger::{LedgerFold, may_open_item};
@@ -294,6 +295,33 @@ fn pause_does_not_change_the_order_of_a_signal_and_a_timer() {
         let raced = after_pause(&[("r@1", RACE), ("r@1.vote@1", VOTE), ("r@1.end@1", SLEEP)]);
         assert!(raced.result_of("main.r@1").contains(expected));
         assert_eq!(after_pause(&[("vote@1", timed)]).buffer().is_empty(), expected == "vote");
+    }
+}
+
+#[test]
+fn pause_does_not_change_the_order_of_a_task_and_a_timer() {
+    // The dispatch takes 2 s.
+    let (sleep, timed) = (r#"{"kind":"sleep","ms":2005}"#, r#"{"kind":"await","target":"go","timeout_ms":2005}"#);
+    let without_signals = edited(MAIN, ", signals: [go]", "");
+    for (document, timer) in [(MAIN, sleep), (MAIN, timed), (&*without_signals, sleep)] {
+        for (done_ms, is_late) in [(4, false), (6, true)] {
+            let after_pause = |steps: &[(&str, &str)], task: &str| {
+                let mut run = started(document);
+                run.dispatch("main.@1");
+                let token = &run.request(steps).dispatch(task);
+                run.handle(Pause);
+                run.after_ms(done_ms).handle(Complete { token, output: json("0") });
+                run.after_ms(9).handle(Resume);
+                run.request(&[]);
+                replay_migrated(run.run.definition(), &[], "x", &run.history).unwrap();
+                assert_eq!(backtest(run.run.definition(), "x", &run.history), Ok(Vec::new()));
+                run
+            };
+            let beside = after_pause(&[("pay@1", PAY), ("end@1", timer)], "main.pay@1");
+            assert_eq!(beside.received()[0], if is_late { "end@1" } else { "pay@1" });
+            let raced = after_pause(&[("r@1", RACE), ("r@1.pay@1", PAY), ("r@1.end@1", timer)], "main.r@1.pay@1");
+            assert_eq!(raced.scheduled() == ["compensate:main.r@1.pay@1"], is_late, "{document} {timer}");
+        }
     }
 }
 
