@@ -9,11 +9,11 @@ use crate::function::spec::AddedKind;
 use crate::key::{self, ROOT};
 
 impl Facts<'_> {
-    /// True if the node is a race of a function that orders its results, or a direct step of one.
+    /// True if the node is a race of a function, or a direct step of one.
     pub(super) fn is_in_added_race(&self, node: &Node) -> bool {
         let Node::Unit(path) = node else { return false };
         let is_race = |at: &str| self.tables.added_kind(at) == Some(AddedKind::Race);
-        key::chain(path).take(2).any(is_race) && self.tables.orders_results()
+        key::chain(path).take(2).any(is_race)
     }
 
     /// True if the node is a sleep or wait of a function, and its timer has fired.
