@@ -101,7 +101,7 @@ impl WorkQueue {
         None
     }
 
-    /// The next outcome in a race, or of a function's timer. Any other event waits for the resume, which queues its node again.
+    /// The next outcome of a race or a function's timer. Other events wait for the resume, which queues their nodes.
     fn next_in_pause(&mut self, facts: Facts<'_>) -> Option<Event> {
         while let Some((_, node)) = self.nodes.first_key_value() {
             let node = node.clone();
