@@ -272,7 +272,7 @@ fn is_cancelled(unit: &Unit) -> bool {
     unit.error.as_ref().is_some_and(|error| error.code == STEP_CANCELLED)
 }
 
-/// How far the code of each function has got. An SDK's own steps do not count.
+/// The progress of each function's code. An SDK's own steps do not count.
 #[derive(Default)]
 struct FunctionProgress<'a> {
     /// No step is a reaction to this event or a later one.

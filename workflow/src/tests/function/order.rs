@@ -301,7 +301,8 @@ fn pause_does_not_change_the_order_of_a_signal_and_a_timer() {
 #[test]
 fn pause_does_not_change_the_order_of_a_task_and_a_timer() {
     // The dispatch takes 2 s.
-    let (sleep, timed) = (r#"{"kind":"sleep","ms":2005}"#, r#"{"kind":"await","target":"go","timeout_ms":2005}"#);
+    let sleep = r#"{"kind":"sleep","ms":2005}"#;
+    let timed = r#"{"kind":"await","target":"go","timeout_ms":2005}"#;
     let without_signals = edited(MAIN, ", signals: [go]", "");
     for (document, timer) in [(MAIN, sleep), (MAIN, timed), (&*without_signals, sleep)] {
         for (done_ms, is_late) in [(4, false), (6, true)] {
