@@ -358,6 +358,30 @@ async def test_signal_of_a_loser_that_has_only_paused_is_listed(app, either, pau
     assert (result, listed) == expected
 
 
+@pytest.mark.parametrize("pauses", [False, True])
+@pytest.mark.parametrize(("returns_value", "expected"), [(True, [1]), (False, [])])
+async def test_loser_that_may_have_stored_its_signal_is_listed_if_its_value_is_unread(
+    app, either, pauses, returns_value, expected
+):
+    async def code(_, ctx):
+        seen = []
+
+        async def fetch():
+            bits = (await ctx.wait_for_signal("a", A)).bit_length()
+            if pauses:
+                await ctx.now()
+            return (seen, bits) if returns_value else None
+
+        await ctx.wait_for_signal("close", CLOSE)
+        tasks = [asyncio.create_task(it) for it in (fetch(), ctx.wait_for_signal("b", B))]
+        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        await ctx.sleep("rest", "50ms")
+        await ctx.now()
+        return done.pop().result()
+
+    assert await run(app, code, [("b", 2), ("a", 1)], either) == (2, expected)
+
+
 class Inbox:
     def __init__(self, ctx):
         self.ctx, self.seen = ctx, []

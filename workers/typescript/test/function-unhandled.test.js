@@ -458,3 +458,25 @@ for (const [mode, options] of Object.entries(WORKERS)) {
     });
   }
 }
+
+for (const [mode, options] of Object.entries(WORKERS)) {
+  test(`the signal of a paused loser is listed, even if it may have been stored: ${mode}`, LIMIT, async (t) => {
+    const code = async (_, ctx) => {
+      const seen = [];
+      async function fetch() {
+        const value = await ctx.waitForSignal("job", job);
+        await ctx.sleep("pause", 1);
+        return seen.includes(value);
+      }
+      await ctx.waitForSignal("close", close);
+      const fetched = fetch();
+      const flagged = await ctx.waitForSignal("flag", flag);
+      const value = await Promise.race([flagged, fetched]);
+      await ctx.sleep("rest", 50);
+      await ctx.now();
+      return value;
+    };
+    const { result, listed } = await play(t, options, code, "job=1 flag=2 close");
+    assert.deepEqual([result, listed], [2, ["job@1"]]);
+  });
+}

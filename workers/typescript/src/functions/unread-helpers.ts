@@ -65,7 +65,7 @@ export class UnreadHelpers {
       const { wait, takers, helper, pause, mayBeStored } = held;
       if (wait.parent !== block) continue;
       this.#held.delete(held);
-      if (hasEndedUnread(wait) ? !pause || mayBeStored : !hasUnreadValue(helper)) continue;
+      if (hasEndedUnread(wait) ? !pause : !hasUnreadValue(helper)) continue;
       // Without a result, the signal has gone back already.
       if (!wait.result || block.isPast) continue;
       if (wait.result.isRevocable && !pause && !mayBeStored && !wait.mayHaveStoredSignal) signals.takeBack(wait);

@@ -173,9 +173,13 @@ class Task(asyncio.Task[Any]):
         return self.is_in_raced_gather or not self.pending_gathers()
 
     @property
+    def has_value(self) -> bool:
+        """True if it has returned something other than None."""
+        return getattr(self, "_result", None) is not None
+
+    @property
     def has_unread_value(self) -> bool:
-        """True if it has returned something other than None, and nothing has asked for that."""
-        return getattr(self, "_result", None) is not None and not (self.is_read or self.is_watched or self._gathers)
+        return self.has_value and not (self.is_read or self.is_watched or self._gathers)
 
     def pending_gathers(self) -> list[asyncio.Future[Any]]:
         return [it for it in (*self.gathers(), *self.gathers(return_exceptions=True)) if not it.done()]

@@ -69,7 +69,8 @@ class UnreadHelpers:
             for held in self._held.pop(task):
                 request = held.request
                 if task.is_abandoned:
-                    kept += [request] if held.has_paused and not held.may_be_stored else []
+                    is_unused = task.has_value if held.may_be_stored else held.has_paused
+                    kept += [request] if is_unused else []
                 elif not task.has_unread_value or request.key in scope.given_back:
                     continue
                 elif held.has_paused or held.may_be_stored or is_collected(request):
