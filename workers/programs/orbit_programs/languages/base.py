@@ -15,7 +15,7 @@ from pathlib import Path
 from string import Template
 from typing import ClassVar
 
-from ..program import ITEMS, WINDOW_MS, Block, Form, Program, Statement
+from ..program import ITEMS, PERIOD_MS, WINDOW_MS, Block, Form, Program, Statement
 
 FOLDER = Path(__file__).parent
 
@@ -91,6 +91,7 @@ class Language(ABC):
             "last": f"block{it.id}_{len(it.blocks) - 1}",
             "items": ITEMS,
             "window": WINDOW_MS,
+            "period": PERIOD_MS,
             "signal": "".join(it.signals[:1]),
             "result": "_" if it.ignores_result else "v",
             "revision": "2" * it.is_revised,
