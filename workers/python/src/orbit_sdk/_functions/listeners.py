@@ -185,6 +185,11 @@ class Listeners:
             self._is_signal = True
             self._replay.loop.on_resume = self._note_resume
 
+    @property
+    def takers(self) -> list[str]:
+        """The keys of the waits that have taken the signals of the newest result."""
+        return self._delivered.keys if self._delivered and self._is_signal else []
+
     def _new_handling(self, request: Request, keys: list[str]) -> Handling:
         if request.kind == "await":
             self._note_wait(request.key, request.spec)  # Another wait with its name may be for another signal.

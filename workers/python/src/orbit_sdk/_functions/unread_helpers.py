@@ -1,11 +1,16 @@
 """Settles the signal of a helper that has ended with it, if no code reads the helper's result before its scope returns.
 
-The signal goes back to the buffer. It is listed instead if the helper may have stored it, or has slept or read the
-clock with it, because a replay without it would not request those steps. A helper that returns None is a listener,
-unless it has lost a race. `Losers` gives back the signal of a loser, because that cannot wait for the scope's end.
+The signal is handled only if the helper has begun a step for it, or is a listener. It goes back to the buffer if the
+helper has done nothing else with it. Otherwise it is listed. That includes a helper that has slept or read the clock,
+because a replay without the signal would not request those steps. `Losers` gives back the signal of a loser's own wait,
+because that cannot wait for the scope's end.
 """
 
+import dis
+import functools
 from dataclasses import dataclass
+from itertools import pairwise
+from types import CodeType
 from typing import TYPE_CHECKING
 
 from .._gen import worker_pb2 as pb
@@ -18,6 +23,7 @@ if TYPE_CHECKING:
     from .replay import Replay
 
 PAUSES = ("sleep", "sleep_until", "value")
+STORES = ("publish", "attributes")
 
 
 @dataclass(eq=False)
@@ -25,8 +31,23 @@ class _Held:
     """A wait, or a block with one, whose result a helper has received."""
 
     request: Request
+    # The keys of the waits that have taken the signals.
+    takers: list[str]
+    helper_code: CodeType | None
+    has_written: bool
     may_be_stored: bool
     has_paused: bool = False
+
+    def is_unused_by(self, helper: Task) -> bool:
+        """False for a listener. That returns None, or only a constant after it has changed outer state."""
+        has_value = helper.has_value if helper.is_abandoned else helper.has_unread_value
+        if self.has_written:
+            return has_value and not (self.helper_code and _returns_constants(self.helper_code))
+        return has_value or (helper.is_abandoned and not self.may_be_stored)
+
+    @property
+    def may_go_back(self) -> bool:
+        return not (self.has_written or self.may_be_stored or self.has_paused or is_collected(self.request))
 
 
 class UnreadHelpers:
@@ -37,30 +58,32 @@ class UnreadHelpers:
 
     def note_delivery(self, request: Request, result: pb.FunctionStep) -> None:
         is_signal = request.kind == "await" or result.is_revocable
-        if not is_signal or result.HasField("error_code") or self._replay.unread.may_have_effect(request):
+        if not is_signal or result.HasField("error_code"):
             return
         if len(self._held) > self._prune_at:
             self._held = {task: it for task, it in self._held.items() if not (task.is_read or task.scope.is_closed)}
             self._prune_at = 2 * len(self._held)
-        may_be_stored = False
+        has_written = may_be_stored = self._replay.unread.may_have_effect(request)
         for task in request.lineage():
             if task.is_main or task.has_finished:
                 return
-            writes = writes_when_resumed(task.get_coro())
-            if writes.plainly_writes:
-                return
+            writes = writes_when_resumed(coroutine := task.get_coro())
+            has_written |= writes.plainly_writes
             may_be_stored |= writes.may_write
             if not (task.is_read or step_of(task)):
-                self._held.setdefault(task, []).append(_Held(request, may_be_stored))
+                code = getattr(coroutine, "cr_code", None)
+                held = _Held(request, self._replay.listeners.takers, code, has_written, may_be_stored)
+                self._held.setdefault(task, []).append(held)
             if task.is_abandoned:
                 return
 
     def note_start(self, request: Request) -> None:
         for task in request.lineage() if self._held else ():
-            if request.kind not in PAUSES:
+            if request.kind not in (*PAUSES, *STORES):
                 self._held.pop(task, None)
             for held in self._held.get(task, ()):
                 held.has_paused = True
+                held.has_written |= request.kind in STORES
 
     def settle(self, scope: Scope) -> list[str]:
         """Precedes the entry that returns from the scope. Returns the keys of the waits whose signals it must list."""
@@ -68,14 +91,18 @@ class UnreadHelpers:
         for task in [it for it in self._held if it.scope is scope and it.has_finished]:
             for held in self._held.pop(task):
                 request = held.request
-                if task.is_abandoned:
-                    is_unused = task.has_value if held.may_be_stored else held.has_paused
-                    kept += [request] if is_unused else []
-                elif not task.has_unread_value or request.key in scope.given_back:
+                if request.key in scope.given_back or not held.is_unused_by(task):
                     continue
-                elif held.has_paused or held.may_be_stored or is_collected(request):
-                    kept.append(request)
-                elif request.revocable_seq:
+                if not held.may_go_back:
+                    kept += held.takers
+                elif request.revocable_seq and not (task.is_abandoned and request.kind == "await"):
                     scope.given_back.add(request.key)
                     self._replay.emit_cancel(request)
-        return [it.key for it in kept if it.kind == "await"]
+        return kept
+
+
+@functools.lru_cache(maxsize=1000)
+def _returns_constants(code: CodeType) -> bool:
+    pairs = pairwise(dis.get_instructions(code))
+    returns = [(before, it) for before, it in pairs if it.opname == "RETURN_VALUE"]
+    return all(before.opname in ("LOAD_CONST", "LOAD_SMALL_INT") and not it.is_jump_target for before, it in returns)
