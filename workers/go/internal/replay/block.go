@@ -57,6 +57,9 @@ func (r *Replay) iterate(repeat *Step, op *Operation, number int, state []byte) 
 	if r.mayEnter(step) {
 		r.enterBlock(step, func() Outcome { return op.Iterate(state, number) })
 		step.block.main.parent = repeat.owner
+		if previous := repeat.lastMain; previous != nil {
+			step.lastMain.held = previous.held
+		}
 		repeat.lastMain = step.lastMain
 	}
 }
@@ -77,6 +80,9 @@ func (r *Replay) onOutcome(co *coroutine, outcome Outcome) {
 	case co.future != nil:
 		r.refuseUnstarted(co, &outcome)
 		co.future.finish(Result{Outcome: &outcome})
+		if len(co.future.unusedSignals()) > 0 {
+			step.block.helpers.add(co.future)
+		}
 	case outcome.Fault != nil:
 		r.fail(outcome.Fault.in(step))
 	case outcome.Cause != "":

@@ -49,10 +49,12 @@ type coroutine struct {
 	receipts []*receipt
 	// received counts its signals.
 	received int64
-	// hasActed, signals and taken describe it and the coroutines that it has started.
+	// hasActed and signals describe it and the coroutines that it has started.
 	hasActed bool
 	signals  []string
-	taken    []*Step
+	// held has its signals without an effect. taken is the result that has brought them all, if that can go back.
+	held  []*heldSignal
+	taken *Step
 }
 
 func (r *Replay) spawn(block *Step, future *Future, code Code) *coroutine {

@@ -132,7 +132,6 @@ func (r *Replay) onRead(co *coroutine, f *Future) {
 		}
 	}
 	if step.isRevocable() {
-		co.taken = append(co.taken[:min(len(co.taken), 1)], step) // Only a single one can go back.
 		step.isReadByMain = co == r.root.block.main
 		r.ignored.onRead(r, step)
 	}

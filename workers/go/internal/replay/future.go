@@ -23,6 +23,10 @@ type Future struct {
 	finished int
 	result   Result
 	waiters  []*coroutine
+	// reader is the first coroutine that has read the result.
+	reader *coroutine
+	// held has the signals of a wait, or of a block that the replay has not entered.
+	held []*heldSignal
 }
 
 // Result is the end of a future.
@@ -209,6 +213,9 @@ func (co *coroutine) suspend(source string, futures []*Future, isReady func() bo
 
 // read notes that the code has the result of a finished future.
 func (co *coroutine) read(f *Future) {
+	if co.replay.definition.HasSignals {
+		co.takeSignals(f)
+	}
 	if f.isRead {
 		return
 	}

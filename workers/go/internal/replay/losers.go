@@ -56,7 +56,7 @@ func (co *coroutine) hasOnlyWaited() bool {
 		return false
 	}
 	isOwn := func(f *Future) bool { return f.creator.descendsFrom(co) }
-	return slices.Contains(co.taken, wait.step) && !slices.ContainsFunc(co.block.block.unread.sorted(), isOwn)
+	return co.taken == wait.step && !slices.ContainsFunc(co.block.block.unread.sorted(), isOwn)
 }
 
 // intercepts takes the result of a step. It is true if that only says that the signal has gone back.

@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"maps"
+	"reflect"
 )
 
 // Kind is the kind of a step.
@@ -79,6 +80,14 @@ type Spec struct {
 
 // signal identifies the signal and the correlation key of a wait.
 func (s *Spec) signal() string { return s.Target + " " + s.Digest }
+
+// hasTimesOf reports whether two steps have the same duration and time limits.
+func (s *Spec) hasTimesOf(other *Spec) bool {
+	times := func(s *Spec) []*int64 {
+		return []*int64{s.Ms, s.TimeoutMs, s.QueueTimeoutMs, s.HeartbeatTimeoutMs, s.DeadlineMs}
+	}
+	return reflect.DeepEqual(times(s), times(other))
+}
 
 func (s *Spec) encode() []byte {
 	data, _ := json.Marshal(s) // Retry is valid JSON, and no other field can fail.

@@ -253,13 +253,14 @@ func (r *Replay) replayWithout(waits []string, stopped *Step) *Replay {
 	return next
 }
 
-// agreesWith compares the inputs and results that are recorded outside the stopped step. A replay by itself checks
-// neither those in finished blocks, nor published values.
+// agreesWith compares the inputs, times and results that are recorded outside the stopped step. A replay by itself
+// checks no times, no published values, and nothing in finished blocks. Both replays run the same code, so an edit of a
+// duration is no difference.
 func (r *Replay) agreesWith(next *Replay, stopped *Step) bool {
 	t := r.rewinds.transcript
 	for key, call := range r.rewinds.calls {
 		other, isRequested := next.rewinds.calls[key]
-		isChanged := isRequested && other.spec.Digest != call.spec.Digest
+		isChanged := isRequested && (other.spec.Digest != call.spec.Digest || !other.spec.hasTimesOf(call.spec))
 		isMissing := !isRequested && call.spec.Kind.isAction() && !r.options.IsSampled
 		if (isChanged || isMissing) && t.records[key] != nil && !isAtOrBelow(key, stopped.key) {
 			return false

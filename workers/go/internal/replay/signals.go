@@ -1,9 +1,6 @@
 package replay
 
-import (
-	"reflect"
-	"slices"
-)
+import "slices"
 
 // The node returns the signals of the results after an entry's seen. It cannot know of a delivered result that no code
 // has read, so those are cancelled here. A replay needs no record of that choice: the step then has the result
@@ -27,7 +24,9 @@ func (r *Replay) noteRequest(step *Step) {
 		note(&block.hasActed, &block.signals)
 	}
 	for co := step.owner; co != nil; co = co.parent {
-		note(&co.hasActed, &co.signals)
+		if note(&co.hasActed, &co.signals); kind != Await {
+			co.noteAction(kind)
+		}
 	}
 	if kind == Await {
 		r.noteWait(step.key)
@@ -101,7 +100,7 @@ func (r *Replay) cancelWaits(step *Step) {
 	}
 	for _, f := range step.block.unread.sorted() {
 		if f.co != nil {
-			if f.isLoser && len(f.co.taken) == 1 && f.co.taken[0].spec.Kind == Await {
+			if f.isLoser && f.co.taken != nil && f.co.taken.spec.Kind == Await {
 				r.revokeHelper(f)
 			}
 		} else if f.Kind() == Await && f.step.isDelivered {
@@ -115,24 +114,6 @@ func (r *Replay) cancelWaits(step *Step) {
 		}
 		r.cancelWaits(inner)
 	}
-}
-
-// revokeHelper gives back the signal of a finished coroutine that has not acted on it, if no code has read its result.
-func (r *Replay) revokeHelper(f *Future) bool {
-	co := f.co
-	isUnused := f.finished > 0 && (f.isLoser && !co.hasActed || f.hasValue() && (!co.hasActed || co.hasOnlyWaited()))
-	if !isUnused || len(co.taken) != 1 || !r.mayRevoke(co.taken[0]) {
-		return false
-	}
-	r.takeBack(co.taken[0])
-	return true
-}
-
-// hasValue is true if a coroutine has returned a value for which no code waits. One that returns zero is a listener.
-func (f *Future) hasValue() bool {
-	outcome := f.result.Outcome
-	return outcome != nil && outcome.Err == nil && outcome.Value != nil && !reflect.ValueOf(outcome.Value).IsZero() &&
-		len(f.waiters) == 0
 }
 
 // mayRevoke is false while later steps are recorded. Entries are applied in order, so the result stands.

@@ -67,6 +67,8 @@ type block struct {
 	counts     map[string]int
 	// unread has the started futures whose results no code has read.
 	unread set[*Future]
+	// helpers has the coroutines that have ended with a signal, and whose results no code has read. A cancel keeps them.
+	helpers set[*Future]
 	// losers may take a signal, although they have lost a Select or were left behind by a failed All.
 	losers set[*Future]
 	// outcome is set while the block waits for its listeners.

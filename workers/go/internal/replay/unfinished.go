@@ -158,7 +158,7 @@ func (r *Replay) listUnhandled(ending *Step, ignored []*Step) {
 		return
 	}
 	waits := map[string]bool{}
-	for _, wait := range unfinishedIn(ending, ending) {
+	for _, wait := range slices.Concat(unfinishedIn(ending, ending), r.strandedIn(ending, ending)) {
 		waits[wait] = true
 	}
 	for _, wait := range ignored {
