@@ -396,7 +396,7 @@ const PAUSED_LOSERS = [
   ["now", "job=1 flag=2", 1, []],
   ["now", "flag=2 job=1", 2, ["job@1"]],
   ["sleep", "job=1 flag=2", 2, ["job@1"]],
-  ["publish", "job=1 flag=2", 2, []],
+  ["publish", "job=1 flag=2", 2, ["job@1"]],
 ];
 
 for (const [mode, options] of Object.entries(WORKERS)) {
@@ -428,7 +428,7 @@ const UNREAD_HELPERS = [
   ["tagged", async (ctx) => ["job", await ctx.waitForSignal("job", job)], 1, 0],
   ["passed on", async (ctx) => ctx.waitForSignal("job", job), 1, 0],
   ["raced", async (ctx) => await ctx.race("next", { job: () => ctx.waitForSignal("job", job) }), 1, 0],
-  ["raced in doubt", async (ctx) => await ctx.race("next", { job: () => nextJob(ctx) }), 2, 1],
+  ["raced in a helper", async (ctx) => await ctx.race("next", { job: () => nextJob(ctx) }), 1, 0],
   ["stamped", async (ctx) => [await ctx.waitForSignal("job", job), await ctx.now()], 2, 1],
   ["in doubt", (ctx, seen) => nextJob(ctx).then((value) => [seen.includes(value)]), 2, 1],
   ["pushed", (ctx, seen) => nextJob(ctx).then((value) => seen.push(value)), 2, 0],

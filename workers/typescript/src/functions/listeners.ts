@@ -241,10 +241,10 @@ export class Listeners {
     const isSignal = this.hasWaits(step) && this.#around(step).every(({ turn }) => step.turn <= turn);
     if (isSignal || step.spec.kind === "await") {
       const cause = step.handling && { handling: step.handling, isOfListener: step.isOfListener };
-      const { key, parent, places, work } = step;
+      const { key, parent, callers, work } = step;
       const takers = this.takersOf(step, payload);
       if (parent!.parent) (parent!.takers ??= []).push(...takers);
-      const place = step.spec.kind === "await" ? places[0] : undefined;
+      const place = step.spec.kind === "await" ? callers[0]?.place : undefined;
       const newest = new Handling(key, parent!, taskOf(step), this.replay.turn, cause, place, work, takers);
       newest.receipts = this.#receiptsAfter(step, takers);
       this.delivered = newest;
@@ -257,11 +257,12 @@ export class Listeners {
   }
 
   #receiptsAfter(step: Step, takers: string[]): Receipt[] {
-    const { handling, isOfListener, places } = step;
+    const { handling, isOfListener, callers, spec } = step;
+    const place = spec.kind === "scope" ? undefined : callers[0]?.place;
     const signals = this.signalsOf(step);
     const earlier = handling && (isOfListener || handling.task === taskOf(step)) ? handling.receipts : [];
     const isBack = earlier.some((receipt) => receipt.signals.some((it) => signals.includes(it)));
-    return [...(isBack ? [] : earlier), { signals, takers, place: places[0], isFirst: earlier.length === 0 }];
+    return [...(isBack ? [] : earlier), { signals, takers, place, isFirst: earlier.length === 0 }];
   }
 
   /** The names of the signals for which a wait or block waits. */

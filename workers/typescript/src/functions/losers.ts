@@ -5,10 +5,10 @@
 // cancels the waits that are members of a race themselves, and this module those inside helpers and blocks.
 //
 // In a branch that may store signals, one that a loser has received cannot go back. It becomes an open item.
+import { mayStore } from "./helper-code.js";
 import type { Strand } from "./promise-graph.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
-import { changesOuterState, functionAt } from "./source-text.js";
 import type { Step } from "./step.js";
 import { UnreadHelpers } from "./unread-helpers.js";
 
@@ -34,13 +34,10 @@ export function isAbandoned(step: Step): boolean {
   return (step.isLoser && step.listeners === 0) || !!helperOf(step)?.isAbandoned;
 }
 
-/** True if a helper waits for the step, and is a member of a race or another combinator. */
-export const isInMember = (step: Step): boolean => !step.group && dependentsOf(step).some((it) => it.group ?? it.loss);
-
-/** True if the helper of the step has lost a race and has ended, and the code does not await it again. */
+/** True if the helper of the step has lost a race, is done with its result, and is not awaited again. */
 export function hasEndedUnread(step: Step): boolean {
   const helper = helperOf(step);
-  return !!helper?.isAbandoned && helper.loss!.isSettled;
+  return !!helper?.isAbandoned && (helper.loss!.isSettled || !!pendingGroupOf(step));
 }
 
 const isInLoser = (step: Step): boolean => step.chain().some(isAbandoned);
@@ -64,7 +61,7 @@ export class Losers {
   /** Those of them whose signal cannot go back. */
   #kept: Step[] = [];
   #replaced: Step[] = [];
-  /** The waits whose signal a loser may have put into an outer variable. */
+  /** The waits whose signal a loser has received. One that it may have stored goes back only after a trial. */
   #stored: Step[] = [];
   /** The waits whose helper had finished when their signal went back. */
   #finished: Step[] = [];
@@ -145,8 +142,8 @@ export class Losers {
         const isSame = it.name === name && it.spec.target === spec.target && it.spec.digest === spec.digest;
         return isSame && it.turn > turn && it.listeners > 0 && !isInLoser(it);
       });
-    this.#stored = this.#stored.filter(mayGoBack);
-    const index = this.#stored.findIndex(hasRival);
+    this.#stored = this.#stored.filter((it) => it.result?.isRevocable && holdsSignal(it) && hasEndedUnread(it));
+    const index = this.#stored.findIndex((wait) => hasRival(wait) && mayStoreSignal(wait));
     return index < 0 ? undefined : this.#stored.splice(index, 1)[0];
   }
 
@@ -171,7 +168,7 @@ export class Losers {
     const helper = helperOf(wait);
     const isMember = !!(wait.group ?? wait.strand?.group);
     if (!helper?.isAbandoned && !isMember) return;
-    if (mayStore(wait)) return void (helper && this.#stored.push(wait));
+    if (helper) this.#stored.push(wait);
     // This signal may complete a group, and so pass the earlier ones on to the loser.
     const earlier = helper ? this.#taken.filter((it) => isGathered(it.wait) && helperOf(it.wait) === helper) : [];
     for (const taken of earlier) taken.turn = turn;
@@ -201,11 +198,9 @@ export class Losers {
   }
 }
 
-/** True if the helper has ended with the signal, and nothing reads its result. */
+/** True if the helper has only computed its result from the signal, and nothing reads that. */
 function isUnused(wait: Step): boolean {
-  const helper = helperOf(wait);
-  if (!holdsSignal(wait) || !helper?.isAbandoned) return false;
-  return helper.loss!.isSettled || isGathered(wait);
+  return holdsSignal(wait) && hasEndedUnread(wait) && !mayStoreSignal(wait);
 }
 
 function mayGoBack(wait: Step): boolean {
@@ -221,20 +216,11 @@ function holdsSignal(wait: Step): boolean {
   return !!parent!.block && !!result && (!!result.isRevocable || (!result.error && isInStoringBranch(wait)));
 }
 
-/** True if the code between the wait and the race may change an outer variable. */
-export function mayStore(step: Step): boolean {
-  const { group, strand } = step;
-  const dependents = dependentsOf(step);
-  // Before a loss, only the code up to the group has run.
-  const lineage = dependents.at(-1)?.loss ? dependents : group ? [] : [strand!];
-  const top = lineage.at(-1);
-  return (!!top?.loss && top.loss.member !== top) || codeOf(step, lineage).some((it) => !it || changesOuterState(it));
-}
+const mayStoreSignal = (wait: Step): boolean => mayStore(wait, receiversOf(wait));
 
-/** The callbacks and functions of these dependents of the step. An unknown one is undefined. */
-export function codeOf({ places, group }: Step, lineage: Strand[]): unknown[] {
-  const groups = new Set([group, ...lineage.map((it) => it.group?.result)]);
-  const callbacks = lineage.flatMap(({ callback }) => callback ?? []);
-  const functions = places.slice(0, lineage.filter((it) => !groups.has(it)).length - callbacks.length).map(functionAt);
-  return [...callbacks, ...functions];
+/** The dependents that have received the result of the step. Those after a pending group have not. */
+export function receiversOf(step: Step): Strand[] {
+  const dependents = dependentsOf(step);
+  const end = dependents.indexOf(pendingGroupOf(step)!);
+  return end < 0 ? dependents : dependents.slice(0, end + 1);
 }

@@ -104,8 +104,9 @@ function track(replay: Replay, members: unknown[], decisive: Outcome[], uses: Ma
   for (const [promise, before] of uses) uses.set(promise, strandOf(promise).uses - before);
 }
 
-function abandon(promise: object, usesOfRace: number): void {
+function abandon(promise: Promise<unknown>, usesOfRace: number): void {
   const member = strandOf(promise);
   member.uses -= usesOfRace;
+  member.outcome = promise;
   member.root.loss = { member, isSettled: false, work: workOf(promise) };
 }

@@ -259,8 +259,8 @@ export class Operations implements FunctionContext {
       const { signal, target, payload } = operation;
       step.signal = signal;
       if (target && parent.parent?.spec.kind === "race") step.call = { target, payload };
-      if (step.spec.kind === "await" || (step.spec.kind === "race" && replay.hasSignals))
-        step.places = callingFunctions(callingFunctions, WAIT_FRAMES).map(({ place }) => place);
+      if (step.spec.kind === "await" || (["race", "scope"].includes(step.spec.kind) && replay.hasSignals))
+        step.callers = callingFunctions(callingFunctions, WAIT_FRAMES);
       if (replay.mayEnter(step)) operation.enter?.(step);
       const cancel = (): void => replay.cancel(step);
       return calledBy(undefined, () => new StepHandle(step, operation.convert, cancel));

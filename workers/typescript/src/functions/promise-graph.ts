@@ -27,7 +27,7 @@ export class Strand {
   isWrapper = false;
   /** It has settled during a turn. */
   isSettled = false;
-  /** If this is set, `outcome` has the promise once that is resolved. */
+  /** If this is set, `outcome` has the promise once that is resolved. A loser has it at once. */
   keepsOutcome = false;
   outcome?: Promise<unknown>;
   /** For the result of a step's `then`: the callback. */

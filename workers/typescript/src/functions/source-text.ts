@@ -35,6 +35,7 @@ const ENDLESS_LOOP = /\bfor\s*\(\s*;\s*;\s*\)|\bwhile\s*\(true\)/;
 const STATEMENT_START = /(?:^|[;{})]|\b(?:else|void))\s*(?:await\s+)?$/;
 const RESUMPTION = /\bawait\b|\.then\(/g;
 const AWAITED_SIGNAL = /^await\s+[\w$.#]+\.(?:waitForSignal|receiveSignal|race|scope|repeat|all|any)\(/;
+const CONSTANT = /^\s*(?:void\b[^]*|undefined|null|true|false|-?\d[\w.]*)?\s*$/;
 
 /** A call of a function or method that the code does not own. */
 interface OuterCall {
@@ -138,6 +139,37 @@ export function branchMayStoreSignal(code: unknown, helpers: string[], role: "bl
   const mayStore = ({ name, isMethod, getsValue, isStatement, isAwaited }: OuterCall): boolean =>
     !helpers.includes(name) && (isMethod || getsValue || (isStatement && !isAwaited));
   return code === "" || writes || writesAlias || calls.some(mayStore);
+}
+
+/** True if the code calls an outer function without the context when it has its signal, as in `return stop()`. */
+export function callsAfterWait(code: string, helpers: string[], role: "block" | "helper"): boolean {
+  return analyse(code, role).calls.some(
+    (it) => !helpers.includes(it.name) && !it.getsContext && (role === "block" || (it.followsWait && !it.isAwaited)),
+  );
+}
+
+/** True if the code writes outer state, or passes a value to a call that it makes for its effect, as in `add(x);`. */
+export function hasStore(code: string, helpers: string[], role: "block" | "helper"): boolean {
+  const { writes, writesAlias, calls } = analyse(code, role);
+  return writes || writesAlias || calls.some((it) => it.isStatement && it.getsValue && !helpers.includes(it.name));
+}
+
+/** False if the function returns only constants, or is an arrow whose expression is a write, as in `a.push(x)`. */
+export function returnsValue(code: string): boolean {
+  const text = withoutBodies(withoutLiterals(code));
+  let start = 0;
+  while (start < text.length && text[start] !== "{" && !text.startsWith("=>", start)) {
+    start = (text[start] === "(" ? closingBracket(text, start) : start) + 1;
+  }
+  if (start >= text.length) return true;
+  let body = text.slice(start).replace(/^=>/, "").trim();
+  if (body.startsWith("{")) return [...body.matchAll(/\breturn\b([^;}\n]*)/g)].some(([, it]) => !CONSTANT.test(it!));
+  if (body.startsWith("(") && closingBracket(body, 0) === body.length - 1) body = body.slice(1, -1).trim();
+  for (let index = 0; index < body.length; index++) {
+    if (body[index] === ",") return !CONSTANT.test(body.slice(index + 1));
+    if ("([{".includes(body[index]!)) index = closingBracket(body, index);
+  }
+  return !CONSTANT.test(body) && body.search(WRITE) !== 0;
 }
 
 /** The parameters of a block are its own copies. Those of a helper may refer to outer objects. */
@@ -244,9 +276,12 @@ export function functionAt(place: string): string {
   return source;
 }
 
-/** Removes comments and the content of strings, but keeps the lines. */
+/** Removes comments and the content of strings, but keeps the lines. A template with a variable leaves a `%`. */
 export function withoutLiterals(source: string): string {
-  return source.replace(LITERAL, (literal) => literal.replace(/[^\n]+/g, " "));
+  return source.replace(
+    LITERAL,
+    (literal) => (/^`[^]*\$\{/.test(literal) ? "%" : "") + literal.replace(/[^\n]+/g, " "),
+  );
 }
 
 /** The index of the bracket that closes the one at `start`. */

@@ -85,8 +85,8 @@ export class Step {
   isOfListener = false;
   /** The function that has requested it, and later the one that awaits it. */
   strand?: Strand;
-  /** For a wait or race: the beginnings of the calling JavaScript functions, nearest first. */
-  places: string[] = [];
+  /** For a wait, race or scope: the calling JavaScript functions, nearest first. */
+  callers: { place: string; name: string }[] = [];
   /** It is a member of `Promise.race` or `Promise.any`. */
   isRaced = false;
   /** The result of the newest `Promise.all` or similar that has it, until it loses there. */

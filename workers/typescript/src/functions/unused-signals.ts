@@ -112,6 +112,8 @@ export class UnusedSignals {
   /** Has the node return the signal of a revocable result. */
   takeBack(step: Step, position?: Position): void {
     const seen = Math.min(this.seen, step.result!.seq - 1);
+    const parent = step.parent!;
+    parent.takers &&= parent.takers.filter((key) => key !== step.key && !step.takers?.includes(key));
     step.result = undefined;
     step.isDelivered = false;
     this.cancel(step, position, seen);
