@@ -149,3 +149,25 @@ async def test_signal_of_an_unread_helper_goes_back_or_is_listed(app, either, he
         return await ctx.wait_for_signal("later", B)
 
     assert await run(app, code, [("b", 1), ("b", 2)], either) == expected
+
+
+@pytest.mark.parametrize("loses", [False, True], ids=["unawaited", "loser"])
+@pytest.mark.parametrize(("returns_batch", "listed"), [(True, [1, 2, 3]), (False, [])], ids=["helper", "listener"])
+async def test_all_signals_of_an_unread_batch_are_listed(app, either, loses, returns_batch, listed):
+    async def code(_, ctx):
+        batch = []
+
+        async def fetch():
+            while len(batch) < 3:
+                batch.append(await job(ctx))
+            return batch if returns_batch else None
+
+        await ctx.wait_for_signal("close", CLOSE)
+        task = asyncio.create_task(fetch())
+        if loses:
+            await asyncio.wait([task, asyncio.create_task(asyncio.sleep(0))], return_when=asyncio.FIRST_COMPLETED)
+        for _ in range(4):
+            await ctx.step("work", lambda: 0)
+        return 0
+
+    assert await run(app, code, [("b", 1), ("b", 2), ("b", 3)], either) == (0, listed)

@@ -185,6 +185,25 @@ for (const [mode, options] of Object.entries(WORKERS)) {
     });
   }
 
+  for (const [loses, returnsBatch] of [false, true].flatMap((it) => [
+    [it, false],
+    [it, true],
+  ])) {
+    const title = `${loses ? "loser" : "unawaited"}, ${returnsBatch ? "helper" : "listener"}, ${mode}`;
+    test(`all signals of an unread batch are listed: ${title}`, LIMIT, async (t) => {
+      const code = async (_, ctx) => {
+        const batch = [];
+        async function fetch() {
+          while (batch.length < 3) batch.push(await ctx.waitForSignal("first", job));
+          if (returnsBatch) return batch;
+        }
+        await Promise.race(loses ? [fetch(), ctx.now()] : [void fetch()]);
+        return await ctx.waitForSignal("hold", close);
+      };
+      assert.deepEqual(await play(t, options, code, "hold? job job job first@3 close"), [1, returnsBatch ? 3 : 0]);
+    });
+  }
+
   test(`the first of two signals of a loser is listed, ${mode}`, LIMIT, async (t) => {
     const code = async (_, ctx) => {
       const both = async () => [await ctx.waitForSignal("first", job), await ctx.waitForSignal("second", flag)];

@@ -7,7 +7,7 @@
 //   It has only computed its result                               the signal goes back to the buffer
 //   Anything else                                                 the signal is listed
 //
-// A sleep or clock reading is more than computing, because a replay without the signal would not request that step.
+// A further wait or clock reading is more than computing, because a replay without the signal would not request that step.
 // `Losers` gives back the signal of a loser earlier, because a new wait may need it.
 import { inspect } from "node:util";
 import { isListener, mayStore } from "./helper-code.js";
@@ -18,7 +18,7 @@ import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import type { Step } from "./step.js";
 
-const PAUSES = ["sleep", "sleep_until", "value"];
+const PAUSES = ["await", "sleep", "sleep_until", "value"];
 const PUBLICATIONS = ["publish", "attributes"];
 
 /** A wait, or a race or scope with one, whose result a helper has received. */
@@ -65,24 +65,23 @@ export class UnreadHelpers {
       for (const it of this.#held) if (!mayStayUnread(it)) this.#held.delete(it);
       this.#pruneAt = 2 * this.#held.size;
     }
-    const held = { wait: step, result, takers, helper, hasPublished: this.#publishing.has(step) };
+    const held = { wait: step, result, takers: [...takers], helper, hasPublished: this.#publishing.has(step) };
     this.#held.add(held);
     resumed.push(held);
   }
 
   onRequest(step: Step): void {
-    const { kind, target } = step.spec;
+    const { kind } = step.spec;
     const isPublication = PUBLICATIONS.includes(kind);
     if (isPublication || kind === "reply") {
       for (const block of step.parent!.chain()) (isPublication ? this.#publishing : this.#replying).add(block);
     }
     if (this.#running.turn !== this.replay.turn) return;
     const held = this.#runningSignals();
+    if (kind === "await") this.#merge(held);
     if (held.length > 0) this.#resumedBy.set(step, held);
     for (const it of held) {
-      // Code that waits for the same signal again is done with the previous one.
-      const isOtherWait = kind === "await" && !this.replay.listeners.signalsOf(it.wait).includes(target!);
-      if (isPublication || isOtherWait || PAUSES.includes(kind)) it.hasPaused = true;
+      if (isPublication || PAUSES.includes(kind)) it.hasPaused = true;
       else this.#held.delete(it);
       it.hasPublished ||= isPublication;
     }
@@ -100,6 +99,16 @@ export class UnreadHelpers {
       const fate = fateOf(held);
       if (fate === "back") signals.takeBack(wait);
       else if (fate === "listed") for (const taker of takers) unhandled.list(block, taker);
+    }
+  }
+
+  /** Keeps one entry for the signals of a helper that waits again, because a listener may do that for ever. */
+  #merge(held: Held[]): void {
+    const first = held.find((it) => this.#held.has(it));
+    for (const it of held.filter((other) => other !== first && other.helper === first?.helper)) {
+      if (!this.#held.delete(it)) continue;
+      first!.takers.push(...it.takers);
+      first!.hasPublished ||= it.hasPublished;
     }
   }
 

@@ -1,9 +1,9 @@
 """Settles the signal of a helper that has ended with it, if no code reads the helper's result before its scope returns.
 
 The signal is handled only if the helper has begun a step for it, or is a listener. It goes back to the buffer if the
-helper has done nothing else with it. Otherwise it is listed. That includes a helper that has slept or read the clock,
-because a replay without the signal would not request those steps. `Losers` gives back the signal of a loser's own wait,
-because that cannot wait for the scope's end.
+helper has done nothing else with it. Otherwise it is listed. That includes a helper that has waited again or read the
+clock, because a replay without the signal would not request those steps. `Losers` gives back the signal of a loser's
+own wait, because that cannot wait for the scope's end.
 """
 
 import dis
@@ -22,7 +22,7 @@ from .step import Request, step_of
 if TYPE_CHECKING:
     from .replay import Replay
 
-PAUSES = ("sleep", "sleep_until", "value")
+PAUSES = ("await", "sleep", "sleep_until", "value")
 STORES = ("publish", "attributes")
 
 
@@ -72,7 +72,7 @@ class UnreadHelpers:
             may_be_stored |= writes.may_write
             if not (task.is_read or step_of(task)):
                 code = getattr(coroutine, "cr_code", None)
-                held = _Held(request, self._replay.listeners.takers, code, has_written, may_be_stored)
+                held = _Held(request, [*self._replay.listeners.takers], code, has_written, may_be_stored)
                 self._held.setdefault(task, []).append(held)
             if task.is_abandoned:
                 return
@@ -81,9 +81,16 @@ class UnreadHelpers:
         for task in request.lineage() if self._held else ():
             if request.kind not in (*PAUSES, *STORES):
                 self._held.pop(task, None)
-            for held in self._held.get(task, ()):
-                held.has_paused = True
-                held.has_written |= request.kind in STORES
+            elif task in self._held:
+                # One entry suffices from here on, and a listener may wait again for ever.
+                first, *later = self._held[task]
+                self._held[task] = [first]
+                first.has_paused = True
+                first.has_written |= request.kind in STORES
+                for it in later:
+                    first.takers += it.takers
+                    first.has_written |= it.has_written
+                    first.may_be_stored |= it.may_be_stored
 
     def settle(self, scope: Scope) -> list[str]:
         """Precedes the entry that returns from the scope. Returns the keys of the waits whose signals it must list."""
