@@ -7,7 +7,7 @@ from random import Random
 
 from . import edits
 from .edits import Edit
-from .program import CHARGES, COLLECTORS, LAST_LISTENERS, REPEATED, Block, Form, Program, Statement
+from .program import CHARGES, COLLECTORS, LAST_LISTENERS, PREFETCHES, REPEATED, Block, Form, Program, Statement
 
 # A race takes two of the engine's eight levels.
 MAX_DEPTH = 3
@@ -44,7 +44,7 @@ BLOCKS = {
 # `orbit test` runs no body, and does not look into finished blocks.
 NODE_FORMS = (Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.OUTER_FLAG, Form.OUTER_TOTAL)
 # These have fixed places in the function's own body.
-PLACED_FORMS = (Form.GATE, Form.COUNT, Form.DEADLINE, Form.WATCH, Form.PREFETCH, *COLLECTORS, *LAST_LISTENERS)
+PLACED_FORMS = (Form.GATE, Form.COUNT, Form.DEADLINE, Form.WATCH, *PREFETCHES, *COLLECTORS, *LAST_LISTENERS)
 COMMON_FORMS = (Form.STEP, Form.STEP, Form.CALL, Form.SCOPE, Form.PUBLISH)
 
 
@@ -120,7 +120,7 @@ class _Generator:
         """Begins the body with a helper that waits for a signal, and whose result no code reads."""
         if self._random.random() >= 0.08:
             return program
-        return replace(program, body=(Statement(Form.PREFETCH, next(self._ids)), *program.body))
+        return replace(program, body=(Statement(self._random.choice(PREFETCHES), next(self._ids)), *program.body))
 
     def with_watch(self, program: Program) -> tuple[Program, Edit]:
         """Begins the body with a read of what a timer changes later, and puts a late step before that read."""

@@ -136,7 +136,9 @@ class _Interpreter:
                 raise _Failed
             case Form.SLEEP | Form.OVERDUE_SLEEP | Form.PUBLISH | Form.MALFORMED_WAIT:
                 return v
-            case Form.FLAG | Form.TALLY | Form.GUARD | Form.STALL | Form.PREFETCH:
+            case Form.FLAG | Form.TALLY | Form.GUARD | Form.STALL:
+                return v
+            case Form.PREFETCH | Form.PREFETCH_FLAG | Form.PREFETCH_LOSER:
                 return v
             case Form.GATE:
                 self._report(it, label)

@@ -83,6 +83,8 @@ class Form(StrEnum):
     OUTER_FLAG = auto()
     OUTER_TOTAL = auto()
     PREFETCH = auto()
+    PREFETCH_FLAG = auto()
+    PREFETCH_LOSER = auto()
 
 
 CHARGES = (Form.STEP, Form.CALL, Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.CAMEL_CASE)
@@ -93,6 +95,8 @@ COLLECTORS = (Form.COLLECT, Form.DEPOSIT, Form.DEPOSIT_CANCEL, Form.DEPOSIT_RACE
 LAST_LISTENERS = (Form.FLAG, Form.TALLY, Form.GUARD, Form.STALL)
 """Listeners without steps, at the end of the body. The code reads a flag before its last sleep, and a tally after it.
 A guard declines signals during that sleep, and a stall blocks for ever after its first."""
+PREFETCHES = (Form.PREFETCH, Form.PREFETCH_FLAG, Form.PREFETCH_LOSER)
+"""Helpers whose results no code reads. One resets a flag beside a nested task, and one loses a race with a scope."""
 LISTENERS = (Form.LISTEN, Form.LISTEN_LOCK, Form.LISTEN_CANCEL, Form.LISTEN_FAILURE, Form.LISTEN_BUG)
 CONCURRENT_FORMS = (Form.FAN_OUT, Form.AS_COMPLETED, Form.GATHER, Form.TASK_GROUP)
 REPEATED = (Form.LOOP, Form.REPEAT, Form.FAN_OUT, Form.AS_COMPLETED)
@@ -102,7 +106,7 @@ OWN_SIGNALS = {
     **dict.fromkeys(COLLECTORS, "item"),
     Form.COUNT: "vote",
     Form.DEADLINE: "bid",
-    Form.PREFETCH: "spare",
+    **dict.fromkeys(PREFETCHES, "spare"),
 }
 
 Block = tuple["Statement", ...]

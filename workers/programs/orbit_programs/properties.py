@@ -12,13 +12,13 @@ from .history import SDK_STATEMENT
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
 from .order import misordered
-from .program import CONCURRENT_FORMS, LAST_LISTENERS, LISTENERS, Form, walk
+from .program import CONCURRENT_FORMS, LAST_LISTENERS, LISTENERS, PREFETCHES, Form, walk
 
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
 
 # The end of a scope may leave the signals of these unhandled.
-LISTABLE_FORMS = (Form.FLAG, Form.GUARD, Form.STALL)
+LISTABLE_FORMS = (Form.FLAG, Form.GUARD, Form.STALL, Form.PREFETCH_FLAG, Form.PREFETCH_LOSER)
 
 # The SDKs refuse to retire a step that a signal has overlapped. An old worker can record that after the check.
 RETIRED_OVERLAP = "has received a signal during the retired step"
@@ -199,7 +199,7 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     received = {payload for _, payload in _received(expected, seen)} | set(seen.listed_signals)
     received |= {payload for id, payload in valid if forms[id] in LAST_LISTENERS and forms[id] is not Form.STALL}
     # A redrive would continue the helper with its signal.
-    received |= {payload for id, payload in valid if forms[id] is Form.PREFETCH and seen.status is Status.FAILED}
+    received |= {payload for id, payload in valid if forms[id] in PREFETCHES and seen.status is Status.FAILED}
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
     # The same holds for one of several concurrent tasks or scopes.
     statements = list(case.program.statements())
