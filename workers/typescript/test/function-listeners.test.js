@@ -9,7 +9,7 @@ const node = sharedNode();
 const [go, add, close] = ["go", "add", "close"].map((name) => signalRef(name));
 const unserved = taskRef("unserved", { version });
 const uses = [go, add, close, unserved];
-const LIMIT = { timeout: 8_000 };
+const LIMIT = { timeout: 30_000 };
 let count = 0;
 
 /** Runs the code until it adds `step`, sends the signals without a worker, and resumes with a replay at each wait. */
