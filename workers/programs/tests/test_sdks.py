@@ -21,6 +21,7 @@ def test_programs_have_the_properties(language, host):
     assert runner.counts["completed"] > PROGRAMS[host] / 3
 
 
-def test_go_failure_keeps_the_signal_of_a_race_that_an_unread_helper_has_finished():
+@pytest.mark.parametrize("seed", [4207, 7688], ids=["failure beside an unread helper", "order of returned signals"])
+def test_go_passes_a_rare_case(seed):
     runner = Runner(os.environ["ORBIT_BIN"], LANGUAGES["go"](WORKERS / "go"), Host.SIMULATED, max_shrinks=0)
-    assert list(runner.failures(range(4207, 4208))) == []
+    assert list(runner.failures(range(seed, seed + 1))) == []

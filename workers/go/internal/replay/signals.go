@@ -1,6 +1,9 @@
 package replay
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // The node returns the signals of the results after an entry's seen. It cannot know of a delivered result that no code
 // has read, so those are cancelled here. A replay needs no record of that choice: the step then has the result
@@ -59,23 +62,47 @@ func (r *Replay) returnUnread(step *Step) {
 	if step.block == nil || !r.definition.HasSignals {
 		return
 	}
-	for _, f := range step.block.unread.sorted() {
-		if f.co != nil {
-			r.revokeHelper(f)
-		} else if f.step.isDelivered {
-			r.revoke(f.step)
+	for _, it := range r.unreadResults(step.block) {
+		if it.helper != nil {
+			r.revokeHelper(it.helper)
+		} else {
+			r.revoke(it.step)
 		}
 	}
 	for _, inner := range step.block.open.sorted() {
+		r.returnUnread(inner)
+		r.cancelLosers(inner)
+	}
+}
+
+// unreadResult is a finished step, and the helper that holds its result, if there is one.
+type unreadResult struct {
+	step   *Step
+	helper *Future
+}
+
+// unreadResults is in history order, because a rewind changes which results the code has received.
+func (r *Replay) unreadResults(b *block) (results []unreadResult) {
+	for _, f := range b.unread.sorted() {
+		if f.co != nil && f.co.taken != nil {
+			results = append(results, unreadResult{f.co.taken, f})
+		} else if f.co == nil && f.step.isDelivered {
+			results = append(results, unreadResult{step: f.step})
+		}
+	}
+	for _, inner := range b.open.sorted() {
 		// An inserted wait can have moved seen past a result that is still queued.
 		isLeft := inner.isWithheld || inner.result != nil && inner.result.Seq < r.seen
 		// An omitted signal goes back with the step that was stopped for it.
 		if isLeft && (!r.journal.returned[inner.key] || r.journal.stopped[inner.key]) {
-			r.revoke(inner)
+			results = append(results, unreadResult{step: inner})
 		}
-		r.returnUnread(inner)
-		r.cancelLosers(inner)
 	}
+	results = slices.DeleteFunc(results, func(it unreadResult) bool { return !it.step.isRevocable() })
+	slices.SortStableFunc(results, func(x, y unreadResult) int {
+		return cmp.Compare(x.step.result.Seq, y.step.result.Seq)
+	})
+	return results
 }
 
 // cancelLosers precedes the entry that stops a block. A loser can take a signal while an action of its block is being
