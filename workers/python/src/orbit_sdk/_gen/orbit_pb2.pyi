@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -47,7 +48,7 @@ class RegisteredWorkflow(_message.Message):
     created: bool
     warnings: _containers.RepeatedScalarFieldContainer[str]
     has_outdated_pins: bool
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., created: bool = ..., warnings: _Optional[_Iterable[str]] = ..., has_outdated_pins: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., created: _Optional[bool] = ..., warnings: _Optional[_Iterable[str]] = ..., has_outdated_pins: _Optional[bool] = ...) -> None: ...
 
 class ListWorkflowsRequest(_message.Message):
     __slots__ = ("limit", "cursor")
@@ -91,7 +92,7 @@ class GetWorkflowRequest(_message.Message):
     name: str
     version: str
     source: bool
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., source: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., source: _Optional[bool] = ...) -> None: ...
 
 class GetWorkflowResponse(_message.Message):
     __slots__ = ("name", "version", "definition_hash", "document")
@@ -139,7 +140,7 @@ class StartExecutionResponse(_message.Message):
     created: bool
     state: ExecutionState
     warning: str
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., created: bool = ..., state: _Optional[_Union[ExecutionState, _Mapping]] = ..., warning: _Optional[str] = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., created: _Optional[bool] = ..., state: _Optional[_Union[ExecutionState, _Mapping]] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class ListExecutionsRequest(_message.Message):
     __slots__ = ("status", "workflow", "limit", "cursor", "version", "since_ms", "until_ms", "attention", "attributes", "statuses", "schedule", "problem", "error_code", "parent", "id_prefix", "oldest_first", "explain", "partial")
@@ -186,7 +187,7 @@ class ListExecutionsRequest(_message.Message):
     oldest_first: bool
     explain: bool
     partial: bool
-    def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., statuses: _Optional[_Iterable[str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., oldest_first: bool = ..., explain: bool = ..., partial: bool = ...) -> None: ...
+    def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., limit: _Optional[int] = ..., cursor: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: _Optional[bool] = ..., attributes: _Optional[_Mapping[str, str]] = ..., statuses: _Optional[_Iterable[str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., oldest_first: _Optional[bool] = ..., explain: _Optional[bool] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class ListExecutionsResponse(_message.Message):
     __slots__ = ("executions", "next_cursor", "as_of_ms", "unavailable_shards", "warnings")
@@ -289,7 +290,7 @@ class GetHistoryRequest(_message.Message):
     limit: int
     unit: str
     omit_payloads: bool
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., limit: _Optional[int] = ..., unit: _Optional[str] = ..., omit_payloads: bool = ..., **kwargs) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., limit: _Optional[int] = ..., unit: _Optional[str] = ..., omit_payloads: _Optional[bool] = ..., **kwargs) -> None: ...
 
 class GetHistoryResponse(_message.Message):
     __slots__ = ("execution_id", "run", "events", "next", "annotations")
@@ -313,7 +314,7 @@ class WaitExecutionRequest(_message.Message):
     execution_id: str
     timeout_ms: int
     follow: bool
-    def __init__(self, execution_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., follow: bool = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., follow: _Optional[bool] = ...) -> None: ...
 
 class CancelExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "reason", "force")
@@ -323,7 +324,7 @@ class CancelExecutionRequest(_message.Message):
     execution_id: str
     reason: str
     force: bool
-    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., force: bool = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., reason: _Optional[str] = ..., force: _Optional[bool] = ...) -> None: ...
 
 class SignalExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "signal", "payload", "dedup_id", "start")
@@ -369,7 +370,7 @@ class SignalExecutionResponse(_message.Message):
     seq: int
     created: bool
     warning: str
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., signal: _Optional[str] = ..., accepted: bool = ..., seq: _Optional[int] = ..., created: bool = ..., warning: _Optional[str] = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., signal: _Optional[str] = ..., accepted: _Optional[bool] = ..., seq: _Optional[int] = ..., created: _Optional[bool] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class WaitReplyRequest(_message.Message):
     __slots__ = ("execution_id", "run", "seq", "dedup_id", "wait_ms")
@@ -431,7 +432,7 @@ class QueryExecutionResponse(_message.Message):
     omitted: _containers.RepeatedScalarFieldContainer[str]
     digest: str
     finished: bool
-    def __init__(self, execution_id: _Optional[str] = ..., query: _Optional[str] = ..., value: _Optional[bytes] = ..., omitted: _Optional[_Iterable[str]] = ..., digest: _Optional[str] = ..., finished: bool = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., query: _Optional[str] = ..., value: _Optional[bytes] = ..., omitted: _Optional[_Iterable[str]] = ..., digest: _Optional[str] = ..., finished: _Optional[bool] = ...) -> None: ...
 
 class PauseExecutionRequest(_message.Message):
     __slots__ = ("execution_id",)
@@ -469,7 +470,7 @@ class RedriveExecutionRequest(_message.Message):
     change_compensations: bool
     end_attempt: bool
     item_id: str
-    def __init__(self, execution_id: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., has_steps: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ..., end_attempt: bool = ..., item_id: _Optional[str] = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., steps: _Optional[_Iterable[str]] = ..., action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: _Optional[bool] = ..., has_steps: _Optional[bool] = ..., input: _Optional[bytes] = ..., change_compensations: _Optional[bool] = ..., end_attempt: _Optional[bool] = ..., item_id: _Optional[str] = ...) -> None: ...
 
 class DeleteExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "with_children")
@@ -477,7 +478,7 @@ class DeleteExecutionRequest(_message.Message):
     WITH_CHILDREN_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     with_children: bool
-    def __init__(self, execution_id: _Optional[str] = ..., with_children: bool = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., with_children: _Optional[bool] = ...) -> None: ...
 
 class DeleteExecutionResponse(_message.Message):
     __slots__ = ()
@@ -518,7 +519,7 @@ class ExecutionFilter(_message.Message):
     parent: str
     id_prefix: str
     without_attention: bool
-    def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: bool = ..., attributes: _Optional[_Mapping[str, str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., without_attention: bool = ...) -> None: ...
+    def __init__(self, status: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., since_ms: _Optional[int] = ..., until_ms: _Optional[int] = ..., attention: _Optional[bool] = ..., attributes: _Optional[_Mapping[str, str]] = ..., schedule: _Optional[str] = ..., problem: _Optional[str] = ..., error_code: _Optional[str] = ..., parent: _Optional[str] = ..., id_prefix: _Optional[str] = ..., without_attention: _Optional[bool] = ...) -> None: ...
 
 class StartBatchRequest(_message.Message):
     __slots__ = ("filter", "action", "dry_run", "reason", "force", "steps", "redrive_action", "output", "signal", "payload", "execution_ids", "list_ids", "note", "version", "at", "drop_compensations", "update_queued_tasks", "has_execution_ids", "has_steps", "with_children", "from_step", "predict", "on_repeat", "for_ms")
@@ -570,7 +571,7 @@ class StartBatchRequest(_message.Message):
     predict: bool
     on_repeat: str
     for_ms: int
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: bool = ..., reason: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: bool = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., update_queued_tasks: bool = ..., has_execution_ids: bool = ..., has_steps: bool = ..., with_children: bool = ..., from_step: _Optional[str] = ..., predict: bool = ..., on_repeat: _Optional[str] = ..., for_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., action: _Optional[str] = ..., dry_run: _Optional[bool] = ..., reason: _Optional[str] = ..., force: _Optional[bool] = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., execution_ids: _Optional[_Iterable[str]] = ..., list_ids: _Optional[bool] = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: _Optional[bool] = ..., update_queued_tasks: _Optional[bool] = ..., has_execution_ids: _Optional[bool] = ..., has_steps: _Optional[bool] = ..., with_children: _Optional[bool] = ..., from_step: _Optional[str] = ..., predict: _Optional[bool] = ..., on_repeat: _Optional[str] = ..., for_ms: _Optional[int] = ...) -> None: ...
 
 class StartBatchResponse(_message.Message):
     __slots__ = ("batch_id", "total", "at_least", "execution_ids", "prediction", "warnings")
@@ -586,7 +587,7 @@ class StartBatchResponse(_message.Message):
     execution_ids: _containers.RepeatedScalarFieldContainer[str]
     prediction: BatchPrediction
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, batch_id: _Optional[str] = ..., total: _Optional[int] = ..., at_least: bool = ..., execution_ids: _Optional[_Iterable[str]] = ..., prediction: _Optional[_Union[BatchPrediction, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, batch_id: _Optional[str] = ..., total: _Optional[int] = ..., at_least: _Optional[bool] = ..., execution_ids: _Optional[_Iterable[str]] = ..., prediction: _Optional[_Union[BatchPrediction, _Mapping]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class BatchPrediction(_message.Message):
     __slots__ = ("tested", "refusals", "needs_consent")
@@ -668,7 +669,7 @@ class Batch(_message.Message):
     warned: int
     skipped: int
     needed_consent: int
-    def __init__(self, batch_id: _Optional[str] = ..., action: _Optional[str] = ..., status: _Optional[str] = ..., stopped: bool = ..., total: _Optional[int] = ..., at_least: bool = ..., done: _Optional[int] = ..., failed: _Optional[int] = ..., errors: _Optional[_Iterable[_Union[BatchFault, _Mapping]]] = ..., created_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ..., warned: _Optional[int] = ..., skipped: _Optional[int] = ..., needed_consent: _Optional[int] = ...) -> None: ...
+    def __init__(self, batch_id: _Optional[str] = ..., action: _Optional[str] = ..., status: _Optional[str] = ..., stopped: _Optional[bool] = ..., total: _Optional[int] = ..., at_least: _Optional[bool] = ..., done: _Optional[int] = ..., failed: _Optional[int] = ..., errors: _Optional[_Iterable[_Union[BatchFault, _Mapping]]] = ..., created_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., note: _Optional[str] = ..., version: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ..., warned: _Optional[int] = ..., skipped: _Optional[int] = ..., needed_consent: _Optional[int] = ...) -> None: ...
 
 class BatchFault(_message.Message):
     __slots__ = ("execution_id", "code", "message")
@@ -694,7 +695,7 @@ class Cluster(_message.Message):
     nodes: _containers.RepeatedCompositeFieldContainer[ClusterNode]
     format: int
     paused: bool
-    def __init__(self, cluster: _Optional[str] = ..., nodes: _Optional[_Iterable[_Union[ClusterNode, _Mapping]]] = ..., format: _Optional[int] = ..., paused: bool = ...) -> None: ...
+    def __init__(self, cluster: _Optional[str] = ..., nodes: _Optional[_Iterable[_Union[ClusterNode, _Mapping]]] = ..., format: _Optional[int] = ..., paused: _Optional[bool] = ...) -> None: ...
 
 class ClusterNode(_message.Message):
     __slots__ = ("id", "name", "address", "is_this", "leads", "joined_at_ms", "leaving", "condition", "version", "format", "answers")
@@ -720,7 +721,7 @@ class ClusterNode(_message.Message):
     version: str
     format: int
     answers: bool
-    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., address: _Optional[str] = ..., is_this: bool = ..., leads: _Optional[int] = ..., joined_at_ms: _Optional[int] = ..., leaving: bool = ..., condition: _Optional[_Union[NodeCondition, _Mapping]] = ..., version: _Optional[str] = ..., format: _Optional[int] = ..., answers: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[int] = ..., name: _Optional[str] = ..., address: _Optional[str] = ..., is_this: _Optional[bool] = ..., leads: _Optional[int] = ..., joined_at_ms: _Optional[int] = ..., leaving: _Optional[bool] = ..., condition: _Optional[_Union[NodeCondition, _Mapping]] = ..., version: _Optional[str] = ..., format: _Optional[int] = ..., answers: _Optional[bool] = ...) -> None: ...
 
 class NodeCondition(_message.Message):
     __slots__ = ("disk", "disk_used_ratio", "clock_ahead_ms", "clock_off")
@@ -732,7 +733,7 @@ class NodeCondition(_message.Message):
     disk_used_ratio: float
     clock_ahead_ms: int
     clock_off: bool
-    def __init__(self, disk: _Optional[str] = ..., disk_used_ratio: _Optional[float] = ..., clock_ahead_ms: _Optional[int] = ..., clock_off: bool = ...) -> None: ...
+    def __init__(self, disk: _Optional[str] = ..., disk_used_ratio: _Optional[float] = ..., clock_ahead_ms: _Optional[int] = ..., clock_off: _Optional[bool] = ...) -> None: ...
 
 class GetClusterPlanRequest(_message.Message):
     __slots__ = ("without", "lost")
@@ -740,7 +741,7 @@ class GetClusterPlanRequest(_message.Message):
     LOST_FIELD_NUMBER: _ClassVar[int]
     without: int
     lost: bool
-    def __init__(self, without: _Optional[int] = ..., lost: bool = ...) -> None: ...
+    def __init__(self, without: _Optional[int] = ..., lost: _Optional[bool] = ...) -> None: ...
 
 class ClusterPlan(_message.Message):
     __slots__ = ("without", "refused", "moves", "held")
@@ -790,7 +791,7 @@ class SetClusterReplicasRequest(_message.Message):
     ALLOW_FEWER_FIELD_NUMBER: _ClassVar[int]
     replicas: int
     allow_fewer: bool
-    def __init__(self, replicas: _Optional[int] = ..., allow_fewer: bool = ...) -> None: ...
+    def __init__(self, replicas: _Optional[int] = ..., allow_fewer: _Optional[bool] = ...) -> None: ...
 
 class ClusterPlacement(_message.Message):
     __slots__ = ("replicas", "nodes", "shards", "warnings", "settled")
@@ -804,7 +805,7 @@ class ClusterPlacement(_message.Message):
     shards: _containers.RepeatedCompositeFieldContainer[ShardReplicas]
     warnings: _containers.RepeatedScalarFieldContainer[str]
     settled: bool
-    def __init__(self, replicas: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodePlacement, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardReplicas, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ..., settled: bool = ...) -> None: ...
+    def __init__(self, replicas: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodePlacement, _Mapping]]] = ..., shards: _Optional[_Iterable[_Union[ShardReplicas, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ..., settled: _Optional[bool] = ...) -> None: ...
 
 class NodePlacement(_message.Message):
     __slots__ = ("node", "name", "zone", "replicas", "leaders", "state")
@@ -867,7 +868,7 @@ class RaiseClusterRequest(_message.Message):
     __slots__ = ("dry_run",)
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     dry_run: bool
-    def __init__(self, dry_run: bool = ...) -> None: ...
+    def __init__(self, dry_run: _Optional[bool] = ...) -> None: ...
 
 class RaiseClusterResponse(_message.Message):
     __slots__ = ("to", "raised")
@@ -876,7 +877,7 @@ class RaiseClusterResponse(_message.Message):
     RAISED_FIELD_NUMBER: _ClassVar[int]
     to: int
     raised: bool
-    def __init__(self, to: _Optional[int] = ..., raised: bool = ..., **kwargs) -> None: ...
+    def __init__(self, to: _Optional[int] = ..., raised: _Optional[bool] = ..., **kwargs) -> None: ...
 
 class LeaveClusterRequest(_message.Message):
     __slots__ = ("node_id", "lost")
@@ -884,7 +885,7 @@ class LeaveClusterRequest(_message.Message):
     LOST_FIELD_NUMBER: _ClassVar[int]
     node_id: int
     lost: bool
-    def __init__(self, node_id: _Optional[int] = ..., lost: bool = ...) -> None: ...
+    def __init__(self, node_id: _Optional[int] = ..., lost: _Optional[bool] = ...) -> None: ...
 
 class DrainNodeRequest(_message.Message):
     __slots__ = ()
@@ -980,7 +981,7 @@ class Erasure(_message.Message):
     requested_at_ms: int
     erased_before_ms: int
     nodes: _containers.RepeatedCompositeFieldContainer[NodeErasure]
-    def __init__(self, running: bool = ..., requested_at_ms: _Optional[int] = ..., erased_before_ms: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeErasure, _Mapping]]] = ...) -> None: ...
+    def __init__(self, running: _Optional[bool] = ..., requested_at_ms: _Optional[int] = ..., erased_before_ms: _Optional[int] = ..., nodes: _Optional[_Iterable[_Union[NodeErasure, _Mapping]]] = ...) -> None: ...
 
 class NodeErasure(_message.Message):
     __slots__ = ("node", "name", "running", "erased_before_ms", "error")
@@ -994,7 +995,7 @@ class NodeErasure(_message.Message):
     running: bool
     erased_before_ms: int
     error: str
-    def __init__(self, node: _Optional[int] = ..., name: _Optional[str] = ..., running: bool = ..., erased_before_ms: _Optional[int] = ..., error: _Optional[str] = ...) -> None: ...
+    def __init__(self, node: _Optional[int] = ..., name: _Optional[str] = ..., running: _Optional[bool] = ..., erased_before_ms: _Optional[int] = ..., error: _Optional[str] = ...) -> None: ...
 
 class GetUsageRequest(_message.Message):
     __slots__ = ()
@@ -1010,7 +1011,7 @@ class Usage(_message.Message):
     at_least: bool
     node_log_bytes: int
     node_state_bytes: int
-    def __init__(self, workflows: _Optional[_Iterable[_Union[WorkflowUsage, _Mapping]]] = ..., at_least: bool = ..., node_log_bytes: _Optional[int] = ..., node_state_bytes: _Optional[int] = ...) -> None: ...
+    def __init__(self, workflows: _Optional[_Iterable[_Union[WorkflowUsage, _Mapping]]] = ..., at_least: _Optional[bool] = ..., node_log_bytes: _Optional[int] = ..., node_state_bytes: _Optional[int] = ...) -> None: ...
 
 class WorkflowUsage(_message.Message):
     __slots__ = ("workflow", "executions", "open", "queued_tasks", "stored_bytes", "estimated")
@@ -1026,7 +1027,7 @@ class WorkflowUsage(_message.Message):
     queued_tasks: int
     stored_bytes: int
     estimated: bool
-    def __init__(self, workflow: _Optional[str] = ..., executions: _Optional[int] = ..., open: _Optional[int] = ..., queued_tasks: _Optional[int] = ..., stored_bytes: _Optional[int] = ..., estimated: bool = ...) -> None: ...
+    def __init__(self, workflow: _Optional[str] = ..., executions: _Optional[int] = ..., open: _Optional[int] = ..., queued_tasks: _Optional[int] = ..., stored_bytes: _Optional[int] = ..., estimated: _Optional[bool] = ...) -> None: ...
 
 class CountExecutionsRequest(_message.Message):
     __slots__ = ("filter", "statuses", "group_by", "partial")
@@ -1038,7 +1039,7 @@ class CountExecutionsRequest(_message.Message):
     statuses: _containers.RepeatedScalarFieldContainer[str]
     group_by: _containers.RepeatedScalarFieldContainer[str]
     partial: bool
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., statuses: _Optional[_Iterable[str]] = ..., group_by: _Optional[_Iterable[str]] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., statuses: _Optional[_Iterable[str]] = ..., group_by: _Optional[_Iterable[str]] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class CountExecutionsResponse(_message.Message):
     __slots__ = ("count", "at_least", "groups", "unavailable_shards", "warnings")
@@ -1052,7 +1053,7 @@ class CountExecutionsResponse(_message.Message):
     groups: _containers.RepeatedCompositeFieldContainer[ExecutionCount]
     unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, count: _Optional[int] = ..., at_least: bool = ..., groups: _Optional[_Iterable[_Union[ExecutionCount, _Mapping]]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, count: _Optional[int] = ..., at_least: _Optional[bool] = ..., groups: _Optional[_Iterable[_Union[ExecutionCount, _Mapping]]] = ..., unavailable_shards: _Optional[_Iterable[int]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListUnitsRequest(_message.Message):
     __slots__ = ("execution_id", "run", "prefix", "cursor")
@@ -1139,7 +1140,7 @@ class WorkerSummary(_message.Message):
     recent_failures: int
     drained: bool
     slots: int
-    def __init__(self, worker_id: _Optional[str] = ..., runtime: _Optional[str] = ..., sdk: _Optional[str] = ..., contracts: _Optional[_Iterable[_Union[WorkerContract, _Mapping]]] = ..., online: bool = ..., sessions: _Optional[int] = ..., in_flight: _Optional[int] = ..., last_seen_ms: _Optional[int] = ..., recent_results: _Optional[int] = ..., recent_failures: _Optional[int] = ..., drained: bool = ..., slots: _Optional[int] = ...) -> None: ...
+    def __init__(self, worker_id: _Optional[str] = ..., runtime: _Optional[str] = ..., sdk: _Optional[str] = ..., contracts: _Optional[_Iterable[_Union[WorkerContract, _Mapping]]] = ..., online: _Optional[bool] = ..., sessions: _Optional[int] = ..., in_flight: _Optional[int] = ..., last_seen_ms: _Optional[int] = ..., recent_results: _Optional[int] = ..., recent_failures: _Optional[int] = ..., drained: _Optional[bool] = ..., slots: _Optional[int] = ...) -> None: ...
 
 class DrainWorkerRequest(_message.Message):
     __slots__ = ("worker_id", "undo")
@@ -1147,7 +1148,7 @@ class DrainWorkerRequest(_message.Message):
     UNDO_FIELD_NUMBER: _ClassVar[int]
     worker_id: str
     undo: bool
-    def __init__(self, worker_id: _Optional[str] = ..., undo: bool = ...) -> None: ...
+    def __init__(self, worker_id: _Optional[str] = ..., undo: _Optional[bool] = ...) -> None: ...
 
 class DrainWorkerResponse(_message.Message):
     __slots__ = ("worker_id", "drained", "in_flight", "warnings")
@@ -1159,7 +1160,7 @@ class DrainWorkerResponse(_message.Message):
     drained: bool
     in_flight: int
     warnings: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, worker_id: _Optional[str] = ..., drained: bool = ..., in_flight: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, worker_id: _Optional[str] = ..., drained: _Optional[bool] = ..., in_flight: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class WorkerContract(_message.Message):
     __slots__ = ("task_name", "contract_version")
@@ -1173,7 +1174,7 @@ class ListQueuesRequest(_message.Message):
     __slots__ = ("partial",)
     PARTIAL_FIELD_NUMBER: _ClassVar[int]
     partial: bool
-    def __init__(self, partial: bool = ...) -> None: ...
+    def __init__(self, partial: _Optional[bool] = ...) -> None: ...
 
 class ListQueuesResponse(_message.Message):
     __slots__ = ("queues", "unreachable_nodes", "unavailable_shards")
@@ -1211,7 +1212,7 @@ class QueueSummary(_message.Message):
     oldest_running_ms: int
     limited: int
     oldest_limited_ms: int
-    def __init__(self, task_name: _Optional[str] = ..., contract_version: _Optional[str] = ..., language: _Optional[str] = ..., backlog: _Optional[int] = ..., at_least: bool = ..., oldest_age_ms: _Optional[int] = ..., workers: _Optional[int] = ..., free_slots: _Optional[int] = ..., running: _Optional[int] = ..., oldest_running_ms: _Optional[int] = ..., limited: _Optional[int] = ..., oldest_limited_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, task_name: _Optional[str] = ..., contract_version: _Optional[str] = ..., language: _Optional[str] = ..., backlog: _Optional[int] = ..., at_least: _Optional[bool] = ..., oldest_age_ms: _Optional[int] = ..., workers: _Optional[int] = ..., free_slots: _Optional[int] = ..., running: _Optional[int] = ..., oldest_running_ms: _Optional[int] = ..., limited: _Optional[int] = ..., oldest_limited_ms: _Optional[int] = ...) -> None: ...
 
 class InitClusterRequest(_message.Message):
     __slots__ = ()
@@ -1349,7 +1350,7 @@ class PruneBackupsRequest(_message.Message):
     target: str
     retention_ms: int
     dry_run: bool
-    def __init__(self, target: _Optional[str] = ..., retention_ms: _Optional[int] = ..., dry_run: bool = ...) -> None: ...
+    def __init__(self, target: _Optional[str] = ..., retention_ms: _Optional[int] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class PruneBackupsResponse(_message.Message):
     __slots__ = ("deleted",)
@@ -1403,7 +1404,7 @@ class ResumeClusterRequest(_message.Message):
     EXTEND_TIMEOUTS_FIELD_NUMBER: _ClassVar[int]
     dry_run: bool
     extend_timeouts: bool
-    def __init__(self, dry_run: bool = ..., extend_timeouts: bool = ...) -> None: ...
+    def __init__(self, dry_run: _Optional[bool] = ..., extend_timeouts: _Optional[bool] = ...) -> None: ...
 
 class ResumeClusterResponse(_message.Message):
     __slots__ = ("was_paused", "overdue_timers", "overdue_timeouts", "tasks_in_flight", "overdue_schedules", "timeouts_extended_by_ms")
@@ -1419,7 +1420,7 @@ class ResumeClusterResponse(_message.Message):
     tasks_in_flight: PendingWork
     overdue_schedules: PendingWork
     timeouts_extended_by_ms: int
-    def __init__(self, was_paused: bool = ..., overdue_timers: _Optional[_Union[PendingWork, _Mapping]] = ..., overdue_timeouts: _Optional[_Union[PendingWork, _Mapping]] = ..., tasks_in_flight: _Optional[_Union[PendingWork, _Mapping]] = ..., overdue_schedules: _Optional[_Union[PendingWork, _Mapping]] = ..., timeouts_extended_by_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, was_paused: _Optional[bool] = ..., overdue_timers: _Optional[_Union[PendingWork, _Mapping]] = ..., overdue_timeouts: _Optional[_Union[PendingWork, _Mapping]] = ..., tasks_in_flight: _Optional[_Union[PendingWork, _Mapping]] = ..., overdue_schedules: _Optional[_Union[PendingWork, _Mapping]] = ..., timeouts_extended_by_ms: _Optional[int] = ...) -> None: ...
 
 class PendingWork(_message.Message):
     __slots__ = ("count", "examples")
@@ -1459,7 +1460,7 @@ class CreateScheduleRequest(_message.Message):
     fairness_key: str
     priority: int
     replace: bool
-    def __init__(self, schedule_id: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., cron: _Optional[str] = ..., timezone: _Optional[str] = ..., interval: _Optional[str] = ..., overlap: _Optional[str] = ..., catch_up_window: _Optional[str] = ..., jitter: _Optional[str] = ..., paused: bool = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ..., replace: bool = ...) -> None: ...
+    def __init__(self, schedule_id: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., cron: _Optional[str] = ..., timezone: _Optional[str] = ..., interval: _Optional[str] = ..., overlap: _Optional[str] = ..., catch_up_window: _Optional[str] = ..., jitter: _Optional[str] = ..., paused: _Optional[bool] = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ..., replace: _Optional[bool] = ...) -> None: ...
 
 class Schedule(_message.Message):
     __slots__ = ("schedule_id", "workflow", "version", "input", "cron", "timezone", "interval", "overlap", "catch_up_window", "jitter", "paused", "fairness_key", "priority", "revision", "created_at_ms", "updated_at_ms", "next_at_ms", "running", "buffered_at_ms", "backlog", "recent", "warnings", "change")
@@ -1509,7 +1510,7 @@ class Schedule(_message.Message):
     recent: _containers.RepeatedCompositeFieldContainer[ScheduleOccurrence]
     warnings: _containers.RepeatedScalarFieldContainer[str]
     change: str
-    def __init__(self, schedule_id: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., cron: _Optional[str] = ..., timezone: _Optional[str] = ..., interval: _Optional[str] = ..., overlap: _Optional[str] = ..., catch_up_window: _Optional[str] = ..., jitter: _Optional[str] = ..., paused: bool = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ..., revision: _Optional[int] = ..., created_at_ms: _Optional[int] = ..., updated_at_ms: _Optional[int] = ..., next_at_ms: _Optional[_Iterable[int]] = ..., running: _Optional[_Iterable[str]] = ..., buffered_at_ms: _Optional[int] = ..., backlog: _Optional[_Iterable[_Union[ScheduleBacklog, _Mapping]]] = ..., recent: _Optional[_Iterable[_Union[ScheduleOccurrence, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ..., change: _Optional[str] = ...) -> None: ...
+    def __init__(self, schedule_id: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., cron: _Optional[str] = ..., timezone: _Optional[str] = ..., interval: _Optional[str] = ..., overlap: _Optional[str] = ..., catch_up_window: _Optional[str] = ..., jitter: _Optional[str] = ..., paused: _Optional[bool] = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ..., revision: _Optional[int] = ..., created_at_ms: _Optional[int] = ..., updated_at_ms: _Optional[int] = ..., next_at_ms: _Optional[_Iterable[int]] = ..., running: _Optional[_Iterable[str]] = ..., buffered_at_ms: _Optional[int] = ..., backlog: _Optional[_Iterable[_Union[ScheduleBacklog, _Mapping]]] = ..., recent: _Optional[_Iterable[_Union[ScheduleOccurrence, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ..., change: _Optional[str] = ...) -> None: ...
 
 class ScheduleBacklog(_message.Message):
     __slots__ = ("cause", "from_ms", "to_ms")
@@ -1595,7 +1596,7 @@ class UpdateScheduleRequest(_message.Message):
     fairness_key: str
     priority: int
     revision: int
-    def __init__(self, schedule_id: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., cron: _Optional[str] = ..., timezone: _Optional[str] = ..., interval: _Optional[str] = ..., overlap: _Optional[str] = ..., catch_up_window: _Optional[str] = ..., jitter: _Optional[str] = ..., paused: bool = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
+    def __init__(self, schedule_id: _Optional[str] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., input: _Optional[bytes] = ..., cron: _Optional[str] = ..., timezone: _Optional[str] = ..., interval: _Optional[str] = ..., overlap: _Optional[str] = ..., catch_up_window: _Optional[str] = ..., jitter: _Optional[str] = ..., paused: _Optional[bool] = ..., fairness_key: _Optional[str] = ..., priority: _Optional[int] = ..., revision: _Optional[int] = ...) -> None: ...
 
 class DeleteScheduleRequest(_message.Message):
     __slots__ = ("schedule_id",)
@@ -1640,7 +1641,7 @@ class BackfillScheduleRequest(_message.Message):
     schedule_id: str
     to: str
     keep_live: bool
-    def __init__(self, schedule_id: _Optional[str] = ..., to: _Optional[str] = ..., keep_live: bool = ..., **kwargs) -> None: ...
+    def __init__(self, schedule_id: _Optional[str] = ..., to: _Optional[str] = ..., keep_live: _Optional[bool] = ..., **kwargs) -> None: ...
 
 class BackfillScheduleResponse(_message.Message):
     __slots__ = ("occurrences", "warnings")
@@ -1680,7 +1681,7 @@ class ListProblemsRequest(_message.Message):
     workflow: str
     failed_since_ms: int
     partial: bool
-    def __init__(self, workflow: _Optional[str] = ..., failed_since_ms: _Optional[int] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, workflow: _Optional[str] = ..., failed_since_ms: _Optional[int] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class ListProblemsResponse(_message.Message):
     __slots__ = ("groups", "unreachable_nodes", "as_of_ms", "other_stalls", "limit_backlogs", "expected_failures", "unavailable_shards", "read_only_shards", "warnings")
@@ -1718,7 +1719,7 @@ class LimitBacklog(_message.Message):
     at_least: bool
     execution_id: str
     since_ms: int
-    def __init__(self, limit: _Optional[str] = ..., workflow: _Optional[str] = ..., count: _Optional[int] = ..., at_least: bool = ..., execution_id: _Optional[str] = ..., since_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, limit: _Optional[str] = ..., workflow: _Optional[str] = ..., count: _Optional[int] = ..., at_least: _Optional[bool] = ..., execution_id: _Optional[str] = ..., since_ms: _Optional[int] = ...) -> None: ...
 
 class StalledWork(_message.Message):
     __slots__ = ("kind", "id", "workflow", "message", "since_ms")
@@ -1764,7 +1765,7 @@ class ProblemGroup(_message.Message):
     oldest_execution_id: str
     oldest_since_ms: int
     causes: _containers.RepeatedCompositeFieldContainer[ProblemCause]
-    def __init__(self, kind: _Optional[str] = ..., count: _Optional[int] = ..., at_least: bool = ..., oldest_execution_id: _Optional[str] = ..., oldest_since_ms: _Optional[int] = ..., causes: _Optional[_Iterable[_Union[ProblemCause, _Mapping]]] = ...) -> None: ...
+    def __init__(self, kind: _Optional[str] = ..., count: _Optional[int] = ..., at_least: _Optional[bool] = ..., oldest_execution_id: _Optional[str] = ..., oldest_since_ms: _Optional[int] = ..., causes: _Optional[_Iterable[_Union[ProblemCause, _Mapping]]] = ...) -> None: ...
 
 class ProblemCause(_message.Message):
     __slots__ = ("workflow", "count", "execution_id", "problem", "advice")
@@ -1800,7 +1801,7 @@ class ListBatchesRequest(_message.Message):
     limit: int
     cursor: str
     partial: bool
-    def __init__(self, limit: _Optional[int] = ..., cursor: _Optional[str] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, limit: _Optional[int] = ..., cursor: _Optional[str] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class ListBatchesResponse(_message.Message):
     __slots__ = ("batches", "next_cursor", "unavailable_shards")
@@ -1894,7 +1895,7 @@ class StepSummary(_message.Message):
     unit: UnitSummary
     started_at_ms: int
     finished_at_ms: int
-    def __init__(self, step: _Optional[str] = ..., counts: _Optional[_Iterable[_Union[StatusCount, _Mapping]]] = ..., not_started: _Optional[int] = ..., repeated: bool = ..., unit: _Optional[_Union[UnitSummary, _Mapping]] = ..., started_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, step: _Optional[str] = ..., counts: _Optional[_Iterable[_Union[StatusCount, _Mapping]]] = ..., not_started: _Optional[int] = ..., repeated: _Optional[bool] = ..., unit: _Optional[_Union[UnitSummary, _Mapping]] = ..., started_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ...) -> None: ...
 
 class StatusCount(_message.Message):
     __slots__ = ("status", "count")
@@ -1938,7 +1939,7 @@ class UnitSummary(_message.Message):
     child_execution_id: str
     wait: Wait
     label: str
-    def __init__(self, key: _Optional[str] = ..., step: _Optional[str] = ..., status: _Optional[str] = ..., attempt: _Optional[int] = ..., first_seq: _Optional[int] = ..., started_at_ms: _Optional[int] = ..., dispatched_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., handled: bool = ..., outcome_unknown: bool = ..., task_name: _Optional[str] = ..., worker_id: _Optional[str] = ..., child_execution_id: _Optional[str] = ..., wait: _Optional[_Union[Wait, _Mapping]] = ..., label: _Optional[str] = ...) -> None: ...
+    def __init__(self, key: _Optional[str] = ..., step: _Optional[str] = ..., status: _Optional[str] = ..., attempt: _Optional[int] = ..., first_seq: _Optional[int] = ..., started_at_ms: _Optional[int] = ..., dispatched_at_ms: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., error: _Optional[_Union[Error, _Mapping]] = ..., handled: _Optional[bool] = ..., outcome_unknown: _Optional[bool] = ..., task_name: _Optional[str] = ..., worker_id: _Optional[str] = ..., child_execution_id: _Optional[str] = ..., wait: _Optional[_Union[Wait, _Mapping]] = ..., label: _Optional[str] = ...) -> None: ...
 
 class Wait(_message.Message):
     __slots__ = ("reason", "message", "until_ms", "signals", "unmatched", "unmatched_count", "limit", "key")
@@ -1986,7 +1987,7 @@ class SearchUnitsRequest(_message.Message):
     chronological: bool
     offset: int
     limit: int
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., step: _Optional[str] = ..., prefix: _Optional[str] = ..., status: _Optional[str] = ..., chronological: bool = ..., offset: _Optional[int] = ..., limit: _Optional[int] = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., step: _Optional[str] = ..., prefix: _Optional[str] = ..., status: _Optional[str] = ..., chronological: _Optional[bool] = ..., offset: _Optional[int] = ..., limit: _Optional[int] = ...) -> None: ...
 
 class SearchUnitsResponse(_message.Message):
     __slots__ = ("units", "total")
@@ -2048,7 +2049,7 @@ class CountStepsRequest(_message.Message):
     name: str
     version: str
     partial: bool
-    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., partial: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., version: _Optional[str] = ..., partial: _Optional[bool] = ...) -> None: ...
 
 class CountStepsResponse(_message.Message):
     __slots__ = ("steps", "executions", "at_least", "unavailable_shards")
@@ -2060,7 +2061,7 @@ class CountStepsResponse(_message.Message):
     executions: int
     at_least: bool
     unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, steps: _Optional[_Iterable[_Union[StepCount, _Mapping]]] = ..., executions: _Optional[int] = ..., at_least: bool = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
+    def __init__(self, steps: _Optional[_Iterable[_Union[StepCount, _Mapping]]] = ..., executions: _Optional[int] = ..., at_least: _Optional[bool] = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class StepCount(_message.Message):
     __slots__ = ("step", "executions", "stuck")
@@ -2141,7 +2142,7 @@ class ReadChangesRequest(_message.Message):
     attention: bool
     limit: int
     wait_ms: int
-    def __init__(self, cursor: _Optional[str] = ..., start: _Optional[str] = ..., workflows: _Optional[_Iterable[str]] = ..., exclude_workflows: _Optional[_Iterable[str]] = ..., kinds: _Optional[_Iterable[str]] = ..., statuses: _Optional[_Iterable[str]] = ..., attention: bool = ..., limit: _Optional[int] = ..., wait_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, cursor: _Optional[str] = ..., start: _Optional[str] = ..., workflows: _Optional[_Iterable[str]] = ..., exclude_workflows: _Optional[_Iterable[str]] = ..., kinds: _Optional[_Iterable[str]] = ..., statuses: _Optional[_Iterable[str]] = ..., attention: _Optional[bool] = ..., limit: _Optional[int] = ..., wait_ms: _Optional[int] = ...) -> None: ...
 
 class ReadChangesResponse(_message.Message):
     __slots__ = ("changes", "cursor", "has_more", "unavailable_shards")
@@ -2153,7 +2154,7 @@ class ReadChangesResponse(_message.Message):
     cursor: str
     has_more: bool
     unavailable_shards: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, changes: _Optional[_Iterable[_Union[ExecutionChange, _Mapping]]] = ..., cursor: _Optional[str] = ..., has_more: bool = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
+    def __init__(self, changes: _Optional[_Iterable[_Union[ExecutionChange, _Mapping]]] = ..., cursor: _Optional[str] = ..., has_more: _Optional[bool] = ..., unavailable_shards: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ExecutionChange(_message.Message):
     __slots__ = ("id", "kind", "time_ms", "execution_id", "created_at_ms", "run", "seq", "workflow", "version", "status", "attention", "error_code", "expected_failure", "open_items", "item_kinds")
@@ -2187,7 +2188,7 @@ class ExecutionChange(_message.Message):
     expected_failure: bool
     open_items: int
     item_kinds: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., time_ms: _Optional[int] = ..., execution_id: _Optional[str] = ..., created_at_ms: _Optional[int] = ..., run: _Optional[int] = ..., seq: _Optional[int] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., status: _Optional[str] = ..., attention: bool = ..., error_code: _Optional[str] = ..., expected_failure: bool = ..., open_items: _Optional[int] = ..., item_kinds: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., time_ms: _Optional[int] = ..., execution_id: _Optional[str] = ..., created_at_ms: _Optional[int] = ..., run: _Optional[int] = ..., seq: _Optional[int] = ..., workflow: _Optional[str] = ..., version: _Optional[str] = ..., status: _Optional[str] = ..., attention: _Optional[bool] = ..., error_code: _Optional[str] = ..., expected_failure: _Optional[bool] = ..., open_items: _Optional[int] = ..., item_kinds: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Deployment(_message.Message):
     __slots__ = ("version", "deployed_at_ms")
@@ -2203,7 +2204,7 @@ class ListPinsRequest(_message.Message):
     OUTDATED_FIELD_NUMBER: _ClassVar[int]
     child: str
     outdated: bool
-    def __init__(self, child: _Optional[str] = ..., outdated: bool = ...) -> None: ...
+    def __init__(self, child: _Optional[str] = ..., outdated: _Optional[bool] = ...) -> None: ...
 
 class ListPinsResponse(_message.Message):
     __slots__ = ("pins",)
@@ -2225,7 +2226,7 @@ class ChildPin(_message.Message):
     child_version: str
     withdrawn: bool
     latest: str
-    def __init__(self, parent: _Optional[str] = ..., parent_version: _Optional[str] = ..., child: _Optional[str] = ..., child_version: _Optional[str] = ..., withdrawn: bool = ..., latest: _Optional[str] = ...) -> None: ...
+    def __init__(self, parent: _Optional[str] = ..., parent_version: _Optional[str] = ..., child: _Optional[str] = ..., child_version: _Optional[str] = ..., withdrawn: _Optional[bool] = ..., latest: _Optional[str] = ...) -> None: ...
 
 class GetCallerRequest(_message.Message):
     __slots__ = ()
@@ -2245,7 +2246,7 @@ class Caller(_message.Message):
     operations: _containers.RepeatedScalarFieldContainer[str]
     payloads: bool
     ids: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, name: _Optional[str] = ..., actions: _Optional[_Iterable[str]] = ..., workflows: _Optional[_Iterable[str]] = ..., operations: _Optional[_Iterable[str]] = ..., payloads: bool = ..., ids: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., actions: _Optional[_Iterable[str]] = ..., workflows: _Optional[_Iterable[str]] = ..., operations: _Optional[_Iterable[str]] = ..., payloads: _Optional[bool] = ..., ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class Annotation(_message.Message):
     __slots__ = ("type", "seq", "timestamp_ms", "from_version", "from_definition_hash", "version", "definition_hash", "revised_steps", "message", "origin_execution_id", "origin_run", "from_step", "with_input")
@@ -2275,7 +2276,7 @@ class Annotation(_message.Message):
     origin_run: int
     from_step: str
     with_input: bool
-    def __init__(self, type: _Optional[str] = ..., seq: _Optional[int] = ..., timestamp_ms: _Optional[int] = ..., from_version: _Optional[str] = ..., from_definition_hash: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., revised_steps: _Optional[_Iterable[str]] = ..., message: _Optional[str] = ..., origin_execution_id: _Optional[str] = ..., origin_run: _Optional[int] = ..., from_step: _Optional[str] = ..., with_input: bool = ...) -> None: ...
+    def __init__(self, type: _Optional[str] = ..., seq: _Optional[int] = ..., timestamp_ms: _Optional[int] = ..., from_version: _Optional[str] = ..., from_definition_hash: _Optional[str] = ..., version: _Optional[str] = ..., definition_hash: _Optional[str] = ..., revised_steps: _Optional[_Iterable[str]] = ..., message: _Optional[str] = ..., origin_execution_id: _Optional[str] = ..., origin_run: _Optional[int] = ..., from_step: _Optional[str] = ..., with_input: _Optional[bool] = ...) -> None: ...
 
 class MigrateExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "version", "at", "drop_compensations", "dry_run", "update_queued_tasks")
@@ -2291,7 +2292,7 @@ class MigrateExecutionRequest(_message.Message):
     drop_compensations: bool
     dry_run: bool
     update_queued_tasks: bool
-    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., dry_run: bool = ..., update_queued_tasks: bool = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: _Optional[bool] = ..., dry_run: _Optional[bool] = ..., update_queued_tasks: _Optional[bool] = ...) -> None: ...
 
 class MigrateExecutionResponse(_message.Message):
     __slots__ = ("execution_id", "run", "from_version", "version", "outcome", "obstacles", "warnings", "effects")
@@ -2339,7 +2340,7 @@ class CheckMigrationRequest(_message.Message):
     cursor: str
     update_queued_tasks: bool
     has_execution_ids: bool
-    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: bool = ..., cursor: _Optional[str] = ..., update_queued_tasks: bool = ..., has_execution_ids: bool = ...) -> None: ...
+    def __init__(self, filter: _Optional[_Union[ExecutionFilter, _Mapping]] = ..., execution_ids: _Optional[_Iterable[str]] = ..., version: _Optional[str] = ..., at: _Optional[str] = ..., drop_compensations: _Optional[bool] = ..., cursor: _Optional[str] = ..., update_queued_tasks: _Optional[bool] = ..., has_execution_ids: _Optional[bool] = ...) -> None: ...
 
 class CheckMigrationResponse(_message.Message):
     __slots__ = ("version", "movable", "unchanged", "refused", "obstacles", "warnings", "next_cursor")
@@ -2387,7 +2388,7 @@ class RerunExecutionRequest(_message.Message):
     dry_run: bool
     input: bytes
     change_compensations: bool
-    def __init__(self, execution_id: _Optional[str] = ..., from_step: _Optional[str] = ..., version: _Optional[str] = ..., new_execution_id: _Optional[str] = ..., dry_run: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., from_step: _Optional[str] = ..., version: _Optional[str] = ..., new_execution_id: _Optional[str] = ..., dry_run: _Optional[bool] = ..., input: _Optional[bytes] = ..., change_compensations: _Optional[bool] = ...) -> None: ...
 
 class RerunExecutionResponse(_message.Message):
     __slots__ = ("execution_id", "version", "created", "kept_steps", "repeated_steps", "warnings", "repeats", "if_succeeds", "if_fails")
@@ -2409,7 +2410,7 @@ class RerunExecutionResponse(_message.Message):
     repeats: _containers.RepeatedCompositeFieldContainer[RepeatedWork]
     if_succeeds: _containers.RepeatedCompositeFieldContainer[ForecastChange]
     if_fails: _containers.RepeatedCompositeFieldContainer[ForecastChange]
-    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., created: bool = ..., kept_steps: _Optional[_Iterable[str]] = ..., repeated_steps: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ..., repeats: _Optional[_Iterable[_Union[RepeatedWork, _Mapping]]] = ..., if_succeeds: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ..., if_fails: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., version: _Optional[str] = ..., created: _Optional[bool] = ..., kept_steps: _Optional[_Iterable[str]] = ..., repeated_steps: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ..., repeats: _Optional[_Iterable[_Union[RepeatedWork, _Mapping]]] = ..., if_succeeds: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ..., if_fails: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ...) -> None: ...
 
 class RepeatedWork(_message.Message):
     __slots__ = ("execution_id", "units", "units_omitted")
@@ -2451,7 +2452,7 @@ class PreviewCommandRequest(_message.Message):
     input: bytes
     change_compensations: bool
     end_attempt: bool
-    def __init__(self, execution_id: _Optional[str] = ..., action: _Optional[str] = ..., force: bool = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: bool = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., has_steps: bool = ..., input: _Optional[bytes] = ..., change_compensations: bool = ..., end_attempt: bool = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., action: _Optional[str] = ..., force: _Optional[bool] = ..., steps: _Optional[_Iterable[str]] = ..., redrive_action: _Optional[str] = ..., output: _Optional[bytes] = ..., version: _Optional[str] = ..., drop_compensations: _Optional[bool] = ..., signal: _Optional[str] = ..., payload: _Optional[bytes] = ..., has_steps: _Optional[bool] = ..., input: _Optional[bytes] = ..., change_compensations: _Optional[bool] = ..., end_attempt: _Optional[bool] = ...) -> None: ...
 
 class PreviewCommandResponse(_message.Message):
     __slots__ = ("execution_id", "run", "status", "effects", "events", "event_count", "truncated", "warnings", "repeats", "superseded_by", "also_redriven", "if_succeeds", "if_fails")
@@ -2481,7 +2482,7 @@ class PreviewCommandResponse(_message.Message):
     also_redriven: _containers.RepeatedScalarFieldContainer[str]
     if_succeeds: _containers.RepeatedCompositeFieldContainer[ForecastChange]
     if_fails: _containers.RepeatedCompositeFieldContainer[ForecastChange]
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., status: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[Effect, _Mapping]]] = ..., events: _Optional[_Iterable[bytes]] = ..., event_count: _Optional[int] = ..., truncated: bool = ..., warnings: _Optional[_Iterable[str]] = ..., repeats: _Optional[_Iterable[_Union[RepeatedWork, _Mapping]]] = ..., superseded_by: _Optional[str] = ..., also_redriven: _Optional[_Iterable[str]] = ..., if_succeeds: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ..., if_fails: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., status: _Optional[str] = ..., effects: _Optional[_Iterable[_Union[Effect, _Mapping]]] = ..., events: _Optional[_Iterable[bytes]] = ..., event_count: _Optional[int] = ..., truncated: _Optional[bool] = ..., warnings: _Optional[_Iterable[str]] = ..., repeats: _Optional[_Iterable[_Union[RepeatedWork, _Mapping]]] = ..., superseded_by: _Optional[str] = ..., also_redriven: _Optional[_Iterable[str]] = ..., if_succeeds: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ..., if_fails: _Optional[_Iterable[_Union[ForecastChange, _Mapping]]] = ...) -> None: ...
 
 class Effect(_message.Message):
     __slots__ = ("kind", "step", "count", "message")
@@ -2553,7 +2554,7 @@ class DiffWorkflowResponse(_message.Message):
     to: ComparedVersion
     changes: _containers.RepeatedCompositeFieldContainer[DefinitionChange]
     truncated: bool
-    def __init__(self, name: _Optional[str] = ..., to: _Optional[_Union[ComparedVersion, _Mapping]] = ..., changes: _Optional[_Iterable[_Union[DefinitionChange, _Mapping]]] = ..., truncated: bool = ..., **kwargs) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., to: _Optional[_Union[ComparedVersion, _Mapping]] = ..., changes: _Optional[_Iterable[_Union[DefinitionChange, _Mapping]]] = ..., truncated: _Optional[bool] = ..., **kwargs) -> None: ...
 
 class ComparedVersion(_message.Message):
     __slots__ = ("version", "open", "at_least")
@@ -2563,7 +2564,7 @@ class ComparedVersion(_message.Message):
     version: str
     open: int
     at_least: bool
-    def __init__(self, version: _Optional[str] = ..., open: _Optional[int] = ..., at_least: bool = ...) -> None: ...
+    def __init__(self, version: _Optional[str] = ..., open: _Optional[int] = ..., at_least: _Optional[bool] = ...) -> None: ...
 
 class DefinitionChange(_message.Message):
     __slots__ = ("kind", "step", "field", "before", "after")
@@ -2670,7 +2671,7 @@ class LimitSettings(_message.Message):
     queue_timeout: str
     within: str
     locked: bool
-    def __init__(self, task: _Optional[str] = ..., workflow: _Optional[str] = ..., key: _Optional[str] = ..., concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., burst: _Optional[int] = ..., when_full: _Optional[str] = ..., overrides: _Optional[_Mapping[str, LimitOverride]] = ..., key_per_run: bool = ..., fair: bool = ..., quiet_period: _Optional[str] = ..., max_delay: _Optional[str] = ..., queue_timeout: _Optional[str] = ..., within: _Optional[str] = ..., locked: bool = ...) -> None: ...
+    def __init__(self, task: _Optional[str] = ..., workflow: _Optional[str] = ..., key: _Optional[str] = ..., concurrency: _Optional[int] = ..., rate: _Optional[str] = ..., burst: _Optional[int] = ..., when_full: _Optional[str] = ..., overrides: _Optional[_Mapping[str, LimitOverride]] = ..., key_per_run: _Optional[bool] = ..., fair: _Optional[bool] = ..., quiet_period: _Optional[str] = ..., max_delay: _Optional[str] = ..., queue_timeout: _Optional[str] = ..., within: _Optional[str] = ..., locked: _Optional[bool] = ...) -> None: ...
 
 class LimitOverride(_message.Message):
     __slots__ = ("concurrency", "rate", "burst")
@@ -2710,7 +2711,7 @@ class LimitUsage(_message.Message):
     keys: int
     partial: bool
     key_error: str
-    def __init__(self, held: _Optional[int] = ..., waiting: _Optional[int] = ..., keys: _Optional[int] = ..., partial: bool = ..., key_error: _Optional[str] = ...) -> None: ...
+    def __init__(self, held: _Optional[int] = ..., waiting: _Optional[int] = ..., keys: _Optional[int] = ..., partial: _Optional[bool] = ..., key_error: _Optional[str] = ...) -> None: ...
 
 class SetLimitRequest(_message.Message):
     __slots__ = ("name", "settings", "revision", "dry_run")
@@ -2722,7 +2723,7 @@ class SetLimitRequest(_message.Message):
     settings: LimitSettings
     revision: int
     dry_run: bool
-    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[LimitSettings, _Mapping]] = ..., revision: _Optional[int] = ..., dry_run: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[LimitSettings, _Mapping]] = ..., revision: _Optional[int] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class SetLimitResponse(_message.Message):
     __slots__ = ("limit", "outcome", "warnings")
@@ -2760,7 +2761,7 @@ class GetLimitResponse(_message.Message):
     limit: Limit
     keys: _containers.RepeatedCompositeFieldContainer[LimitKey]
     sampled: bool
-    def __init__(self, limit: _Optional[_Union[Limit, _Mapping]] = ..., keys: _Optional[_Iterable[_Union[LimitKey, _Mapping]]] = ..., sampled: bool = ...) -> None: ...
+    def __init__(self, limit: _Optional[_Union[Limit, _Mapping]] = ..., keys: _Optional[_Iterable[_Union[LimitKey, _Mapping]]] = ..., sampled: _Optional[bool] = ...) -> None: ...
 
 class LimitKey(_message.Message):
     __slots__ = ("key", "concurrency", "rate", "held", "waiting", "holders", "waiters", "next_grant_at_ms")
@@ -2846,7 +2847,7 @@ class SignalByKeyResponse(_message.Message):
     state: str
     execution_id: str
     expires_at_ms: int
-    def __init__(self, accepted: bool = ..., duplicate: bool = ..., state: _Optional[str] = ..., execution_id: _Optional[str] = ..., expires_at_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, accepted: _Optional[bool] = ..., duplicate: _Optional[bool] = ..., state: _Optional[str] = ..., execution_id: _Optional[str] = ..., expires_at_ms: _Optional[int] = ...) -> None: ...
 
 class ListKeyedSignalsRequest(_message.Message):
     __slots__ = ("workflow", "key", "limit")
@@ -2866,7 +2867,7 @@ class ListKeyedSignalsResponse(_message.Message):
     signals: _containers.RepeatedCompositeFieldContainer[KeyedSignal]
     waits: _containers.RepeatedCompositeFieldContainer[KeyedWait]
     truncated: bool
-    def __init__(self, signals: _Optional[_Iterable[_Union[KeyedSignal, _Mapping]]] = ..., waits: _Optional[_Iterable[_Union[KeyedWait, _Mapping]]] = ..., truncated: bool = ...) -> None: ...
+    def __init__(self, signals: _Optional[_Iterable[_Union[KeyedSignal, _Mapping]]] = ..., waits: _Optional[_Iterable[_Union[KeyedWait, _Mapping]]] = ..., truncated: _Optional[bool] = ...) -> None: ...
 
 class KeyedSignal(_message.Message):
     __slots__ = ("signal", "key", "dedup_id", "state", "received_at_ms", "expires_at_ms", "execution_id", "error")
@@ -2940,7 +2941,7 @@ class FailDeferredRequest(_message.Message):
     retryable: bool
     unknown: bool
     details: bytes
-    def __init__(self, token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., retryable: bool = ..., unknown: bool = ..., details: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., retryable: _Optional[bool] = ..., unknown: _Optional[bool] = ..., details: _Optional[bytes] = ...) -> None: ...
 
 class DeferredResultResponse(_message.Message):
     __slots__ = ("accepted", "reason")
@@ -2948,7 +2949,7 @@ class DeferredResultResponse(_message.Message):
     REASON_FIELD_NUMBER: _ClassVar[int]
     accepted: bool
     reason: str
-    def __init__(self, accepted: bool = ..., reason: _Optional[str] = ...) -> None: ...
+    def __init__(self, accepted: _Optional[bool] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class StreamExecutionRequest(_message.Message):
     __slots__ = ("execution_id", "run", "omit_payloads")
@@ -2959,7 +2960,7 @@ class StreamExecutionRequest(_message.Message):
     execution_id: str
     run: int
     omit_payloads: bool
-    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., omit_payloads: bool = ..., **kwargs) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., run: _Optional[int] = ..., omit_payloads: _Optional[bool] = ..., **kwargs) -> None: ...
 
 class ExecutionUpdate(_message.Message):
     __slots__ = ("kind", "run", "seq", "event", "unit", "details", "status")
@@ -3059,7 +3060,7 @@ class CreateWebhookRequest(_message.Message):
     settings: WebhookSettings
     secret: str
     dry_run: bool
-    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., secret: _Optional[str] = ..., dry_run: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., secret: _Optional[str] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class ListWebhooksRequest(_message.Message):
     __slots__ = ("workflow",)
@@ -3089,7 +3090,7 @@ class UpdateWebhookRequest(_message.Message):
     settings: WebhookSettings
     revision: int
     dry_run: bool
-    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., revision: _Optional[int] = ..., dry_run: bool = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., settings: _Optional[_Union[WebhookSettings, _Mapping]] = ..., revision: _Optional[int] = ..., dry_run: _Optional[bool] = ...) -> None: ...
 
 class RotateWebhookSecretRequest(_message.Message):
     __slots__ = ("name", "secret", "grace_ms")
@@ -3163,7 +3164,7 @@ class GetEffectsRequest(_message.Message):
     OPEN_ONLY_FIELD_NUMBER: _ClassVar[int]
     execution_id: str
     open_only: bool
-    def __init__(self, execution_id: _Optional[str] = ..., open_only: bool = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., open_only: _Optional[bool] = ...) -> None: ...
 
 class GetEffectsResponse(_message.Message):
     __slots__ = ("ledgers", "truncated", "unavailable_execution_ids")
@@ -3173,7 +3174,7 @@ class GetEffectsResponse(_message.Message):
     ledgers: _containers.RepeatedCompositeFieldContainer[RunLedger]
     truncated: bool
     unavailable_execution_ids: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, ledgers: _Optional[_Iterable[_Union[RunLedger, _Mapping]]] = ..., truncated: bool = ..., unavailable_execution_ids: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, ledgers: _Optional[_Iterable[_Union[RunLedger, _Mapping]]] = ..., truncated: _Optional[bool] = ..., unavailable_execution_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RunLedger(_message.Message):
     __slots__ = ("execution_id", "run", "workflow", "status", "parent_execution_id", "parent_unit", "effects", "effects_omitted", "signals", "signals_omitted", "open_items", "closed_items", "items_omitted")
@@ -3289,7 +3290,7 @@ class SettleItemsRequest(_message.Message):
     item_ids: _containers.RepeatedScalarFieldContainer[str]
     reason: str
     has_item_ids: bool
-    def __init__(self, execution_id: _Optional[str] = ..., item_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., has_item_ids: bool = ...) -> None: ...
+    def __init__(self, execution_id: _Optional[str] = ..., item_ids: _Optional[_Iterable[str]] = ..., reason: _Optional[str] = ..., has_item_ids: _Optional[bool] = ...) -> None: ...
 
 class SettleItemsResponse(_message.Message):
     __slots__ = ("execution_id", "item_ids")

@@ -1,7 +1,8 @@
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
-from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
@@ -47,7 +48,7 @@ class RegisterResponse(_message.Message):
     warnings: _containers.RepeatedScalarFieldContainer[str]
     max_message_bytes: int
     max_payload_bytes: int
-    def __init__(self, accepted: bool = ..., worker_session_id: _Optional[str] = ..., heartbeat_interval_ms: _Optional[int] = ..., session_timeout_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., max_message_bytes: _Optional[int] = ..., max_payload_bytes: _Optional[int] = ...) -> None: ...
+    def __init__(self, accepted: _Optional[bool] = ..., worker_session_id: _Optional[str] = ..., heartbeat_interval_ms: _Optional[int] = ..., session_timeout_ms: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., max_message_bytes: _Optional[int] = ..., max_payload_bytes: _Optional[int] = ...) -> None: ...
 
 class Tokens(_message.Message):
     __slots__ = ("tokens",)
@@ -71,7 +72,7 @@ class HeartbeatResponse(_message.Message):
     accepted: bool
     cancel: _containers.RepeatedScalarFieldContainer[str]
     warning: str
-    def __init__(self, accepted: bool = ..., cancel: _Optional[_Iterable[str]] = ..., warning: _Optional[str] = ...) -> None: ...
+    def __init__(self, accepted: _Optional[bool] = ..., cancel: _Optional[_Iterable[str]] = ..., warning: _Optional[str] = ...) -> None: ...
 
 class PollRequest(_message.Message):
     __slots__ = ("worker_session_id", "wait_ms", "max_tasks")
@@ -127,7 +128,7 @@ class Task(_message.Message):
     heartbeat_timeout_ms: int
     last_heartbeat_details: bytes
     traceparent: str
-    def __init__(self, token: _Optional[str] = ..., execution_id: _Optional[str] = ..., run: _Optional[int] = ..., workflow: _Optional[str] = ..., workflow_version: _Optional[str] = ..., step_id: _Optional[str] = ..., task_name: _Optional[str] = ..., contract_version: _Optional[str] = ..., input: _Optional[bytes] = ..., idempotency_key: _Optional[str] = ..., attempt: _Optional[int] = ..., redelivery: bool = ..., deadline_ms: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., heartbeat_timeout_ms: _Optional[int] = ..., last_heartbeat_details: _Optional[bytes] = ..., traceparent: _Optional[str] = ...) -> None: ...
+    def __init__(self, token: _Optional[str] = ..., execution_id: _Optional[str] = ..., run: _Optional[int] = ..., workflow: _Optional[str] = ..., workflow_version: _Optional[str] = ..., step_id: _Optional[str] = ..., task_name: _Optional[str] = ..., contract_version: _Optional[str] = ..., input: _Optional[bytes] = ..., idempotency_key: _Optional[str] = ..., attempt: _Optional[int] = ..., redelivery: _Optional[bool] = ..., deadline_ms: _Optional[int] = ..., timeout_ms: _Optional[int] = ..., heartbeat_timeout_ms: _Optional[int] = ..., last_heartbeat_details: _Optional[bytes] = ..., traceparent: _Optional[str] = ...) -> None: ...
 
 class CompleteRequest(_message.Message):
     __slots__ = ("token", "output", "worker_session_id", "free_slots")
@@ -161,7 +162,7 @@ class FailRequest(_message.Message):
     worker_session_id: str
     free_slots: int
     retry_after_ms: int
-    def __init__(self, token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., retryable: bool = ..., unknown: bool = ..., details: _Optional[bytes] = ..., worker_session_id: _Optional[str] = ..., free_slots: _Optional[int] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, token: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., retryable: _Optional[bool] = ..., unknown: _Optional[bool] = ..., details: _Optional[bytes] = ..., worker_session_id: _Optional[str] = ..., free_slots: _Optional[int] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
 
 class ResultResponse(_message.Message):
     __slots__ = ("accepted", "reason", "tasks")
@@ -171,7 +172,7 @@ class ResultResponse(_message.Message):
     accepted: bool
     reason: str
     tasks: _containers.RepeatedCompositeFieldContainer[Task]
-    def __init__(self, accepted: bool = ..., reason: _Optional[str] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ...) -> None: ...
+    def __init__(self, accepted: _Optional[bool] = ..., reason: _Optional[str] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ...) -> None: ...
 
 class TaskHeartbeatRequest(_message.Message):
     __slots__ = ("token", "details")
@@ -187,7 +188,7 @@ class TaskHeartbeatResponse(_message.Message):
     CANCEL_FIELD_NUMBER: _ClassVar[int]
     accepted: bool
     cancel: bool
-    def __init__(self, accepted: bool = ..., cancel: bool = ...) -> None: ...
+    def __init__(self, accepted: _Optional[bool] = ..., cancel: _Optional[bool] = ...) -> None: ...
 
 class UnregisterRequest(_message.Message):
     __slots__ = ("worker_session_id",)
@@ -199,7 +200,7 @@ class UnregisterResponse(_message.Message):
     __slots__ = ("accepted",)
     ACCEPTED_FIELD_NUMBER: _ClassVar[int]
     accepted: bool
-    def __init__(self, accepted: bool = ...) -> None: ...
+    def __init__(self, accepted: _Optional[bool] = ...) -> None: ...
 
 class WorkerMessage(_message.Message):
     __slots__ = ("hello", "slots", "receipts", "results", "heartbeat", "task_heartbeats", "function_updates")
@@ -245,7 +246,7 @@ class NodeMessage(_message.Message):
     drain: bool
     warning: str
     function_responses: _containers.RepeatedCompositeFieldContainer[UpdateFunctionResponse]
-    def __init__(self, welcome: _Optional[_Union[RegisterResponse, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., cancel: _Optional[_Iterable[str]] = ..., acks: _Optional[_Iterable[_Union[Ack, _Mapping]]] = ..., drain: bool = ..., warning: _Optional[str] = ..., function_responses: _Optional[_Iterable[_Union[UpdateFunctionResponse, _Mapping]]] = ...) -> None: ...
+    def __init__(self, welcome: _Optional[_Union[RegisterResponse, _Mapping]] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., cancel: _Optional[_Iterable[str]] = ..., acks: _Optional[_Iterable[_Union[Ack, _Mapping]]] = ..., drain: _Optional[bool] = ..., warning: _Optional[str] = ..., function_responses: _Optional[_Iterable[_Union[UpdateFunctionResponse, _Mapping]]] = ...) -> None: ...
 
 class Ack(_message.Message):
     __slots__ = ("token", "accepted", "reason", "error_code")
@@ -257,7 +258,7 @@ class Ack(_message.Message):
     accepted: bool
     reason: str
     error_code: str
-    def __init__(self, token: _Optional[str] = ..., accepted: bool = ..., reason: _Optional[str] = ..., error_code: _Optional[str] = ...) -> None: ...
+    def __init__(self, token: _Optional[str] = ..., accepted: _Optional[bool] = ..., reason: _Optional[str] = ..., error_code: _Optional[str] = ...) -> None: ...
 
 class CreateCompletionTokenRequest(_message.Message):
     __slots__ = ("token",)
@@ -299,7 +300,7 @@ class UpdateFunctionRequest(_message.Message):
     journal_after: str
     build_id: str
     has_more_entries: bool
-    def __init__(self, token: _Optional[str] = ..., request_id: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[FunctionEntry, _Mapping]]] = ..., cursor: _Optional[int] = ..., free_slots: _Optional[int] = ..., only: _Optional[_Iterable[str]] = ..., wait_ms: _Optional[int] = ..., journal_after: _Optional[str] = ..., build_id: _Optional[str] = ..., has_more_entries: bool = ...) -> None: ...
+    def __init__(self, token: _Optional[str] = ..., request_id: _Optional[int] = ..., entries: _Optional[_Iterable[_Union[FunctionEntry, _Mapping]]] = ..., cursor: _Optional[int] = ..., free_slots: _Optional[int] = ..., only: _Optional[_Iterable[str]] = ..., wait_ms: _Optional[int] = ..., journal_after: _Optional[str] = ..., build_id: _Optional[str] = ..., has_more_entries: _Optional[bool] = ...) -> None: ...
 
 class FunctionEntry(_message.Message):
     __slots__ = ("action", "step", "spec", "payload", "token", "error_code", "error_message", "cause", "seen", "label")
@@ -349,7 +350,7 @@ class UpdateFunctionResponse(_message.Message):
     error_code: str
     error_message: str
     is_sampled: bool
-    def __init__(self, request_id: _Optional[int] = ..., applied: _Optional[int] = ..., ended: bool = ..., steps: _Optional[_Iterable[_Union[FunctionStep, _Mapping]]] = ..., cursor: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., has_ready_steps: bool = ..., journal_after: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., is_sampled: bool = ...) -> None: ...
+    def __init__(self, request_id: _Optional[int] = ..., applied: _Optional[int] = ..., ended: _Optional[bool] = ..., steps: _Optional[_Iterable[_Union[FunctionStep, _Mapping]]] = ..., cursor: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[Task, _Mapping]]] = ..., has_ready_steps: _Optional[bool] = ..., journal_after: _Optional[str] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., is_sampled: _Optional[bool] = ...) -> None: ...
 
 class FunctionStep(_message.Message):
     __slots__ = ("step", "spec", "seq", "finished_at_ms", "payload", "error_code", "error_message", "unknown", "is_revocable")
@@ -371,4 +372,4 @@ class FunctionStep(_message.Message):
     error_message: str
     unknown: bool
     is_revocable: bool
-    def __init__(self, step: _Optional[str] = ..., spec: _Optional[bytes] = ..., seq: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., payload: _Optional[bytes] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., unknown: bool = ..., is_revocable: bool = ...) -> None: ...
+    def __init__(self, step: _Optional[str] = ..., spec: _Optional[bytes] = ..., seq: _Optional[int] = ..., finished_at_ms: _Optional[int] = ..., payload: _Optional[bytes] = ..., error_code: _Optional[str] = ..., error_message: _Optional[str] = ..., unknown: _Optional[bool] = ..., is_revocable: _Optional[bool] = ...) -> None: ...
