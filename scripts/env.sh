@@ -6,7 +6,7 @@ ORBIT_TOOLS="$ORBIT_CACHE/tools"
 ORBIT_PYTHON="$ORBIT_CACHE/python"
 export ORBIT_ROOT ORBIT_CACHE ORBIT_TOOLS ORBIT_PYTHON
 export CARGO_TARGET_DIR="${CARGO_TARGET_DIR:-$ORBIT_CACHE/target}"
-export PATH="$ORBIT_TOOLS/bin:$ORBIT_CACHE/nodejs/bin:$ORBIT_CACHE/shellcheck/usr/bin:$HOME/.cargo/bin:$PATH"
+export PATH="$ORBIT_TOOLS/bin:$ORBIT_CACHE/nodejs-26/bin:$ORBIT_CACHE/shellcheck/usr/bin:$HOME/.cargo/bin:$PATH"
 # Fail a build that cannot include the web UI.
 export ORBIT_BUNDLE_REQUIRED=1
 # Cargo hashes this path into its file names, so no checkout takes the crates of another as fresh.

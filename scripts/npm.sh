@@ -12,16 +12,15 @@ download_micromamba() {
     say "${archive%/*}/bin/micromamba"
 }
 
-# node_install: installs Node.js from conda-forge, unless a version that Vite supports is on the PATH.
+# node_install: installs Node.js from conda-forge, unless version 26 or later is on the PATH.
 node_install() {
   local installer
-  if command -v npm >/dev/null &&
-    node --version | awk -F '[v.]' '{ exit !($2 == 20 && $3 >= 19 || $2 * 100 + $3 >= 2212) }'; then
+  if command -v npm >/dev/null && node --version | awk -F '[v.]' '{ exit !($2 >= 26) }'; then
     return
   fi
   installer="$(find_conda || download_micromamba)" ||
-    die "install Node.js 20.19, 22.12 or later with npm, or micromamba to have it installed"
-  PATH="${installer%/*}:$PATH" conda_install "$ORBIT_CACHE/nodejs" nodejs=20
+    die "install Node.js 26 or later with npm, or micromamba to have it installed"
+  PATH="${installer%/*}:$PATH" conda_install "$ORBIT_CACHE/nodejs-26" nodejs=26
 }
 
 # npm_install: installs the locked packages of the current directory, and Node.js if necessary.
