@@ -82,7 +82,7 @@ def catch_up(run: Run, shards: int) -> Figures:
     absent.launch()
     if cgroup := os.environ.get("CGROUP"):
         Path(cgroup, "cgroup.procs").write_text(str(absent.process.pid))
-    seconds = wait_for("the node", lambda: absent.ready() and all(map(int.__ge__, applied(absent), goal)))
+    seconds = wait_for("the node", lambda: absent.ready() and all(map(int.__ge__, applied(absent), goal, strict=False)))
     figures = {"starts": count, "shards": shards, "seconds": seconds, "peak_mib": peak_mib(absent)}
     figures["snapshots"] = (run.home / f"{absent.name}.log").read_text().count("installed a snapshot")
     require(figures["peak_mib"] < MEMORY_MAX_MIB, f"the node needs too much memory: {figures}")

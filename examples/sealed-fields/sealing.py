@@ -73,5 +73,5 @@ def unseal(keys: Keys, field: str, value: Sealed) -> str:
     cipher = AESSIV(keys.get(value.key_id))
     try:
         return cipher.decrypt(base64.b64decode(value.sealed), [field.encode()]).decode()
-    except (InvalidTag, ValueError):
+    except InvalidTag, ValueError:
         raise Failure("SEAL_BROKEN", f"{field} was altered, or sealed as another field", retryable=False) from None

@@ -8,7 +8,7 @@ import time
 import urllib.request
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 HERE = Path(__file__).resolve().parent
 SHOP = HERE.parent / "order-fulfilment"
@@ -22,8 +22,6 @@ ORDER = {
     "items": [{"sku": "lamp", "cents": 4500}],
 }
 ATTEMPTS = ["stock.reserve", "payments.charge", "payments.charge", "shipping.book", "payments.refund", "stock.release"]
-
-T = TypeVar("T")
 
 
 class DemoError(Exception):
@@ -50,7 +48,7 @@ class Processes:
             if child.poll() is not None:
                 raise DemoError(f"{name} exited with status {child.returncode}\n{self._log_tail(name)}")
 
-    def wait_for(self, description: str, probe: Callable[[], T | None]) -> T:
+    def wait_for[T](self, description: str, probe: Callable[[], T | None]) -> T:
         """Polls until `probe` returns a true value. I/O and JSON errors count as not ready."""
         deadline = time.monotonic() + TIMEOUT_S
         while True:

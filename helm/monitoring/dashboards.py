@@ -19,7 +19,7 @@ class Scope:
 
     matchers: str
 
-    def where(self, matcher: str) -> "Scope":
+    def where(self, matcher: str) -> Scope:
         return Scope(f"{self.matchers}, {matcher}")
 
     def select(self, metric: str) -> str:

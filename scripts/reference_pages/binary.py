@@ -33,7 +33,7 @@ def openapi_document(orbit: Path) -> Any:
                     address = json.loads(Path(data, "addresses.json").read_bytes())["http"]
                     with client.open(f"http://{address}/v1/openapi.json", timeout=TIMEOUT_S) as response:
                         return json.load(response)
-                except (OSError, ValueError):
+                except OSError, ValueError:
                     time.sleep(0.1)
         finally:
             node.kill()

@@ -40,7 +40,7 @@ class Crate:
         """Each public path with its declarations."""
         return set(self._walk(self._root, self._root["name"]))
 
-    def _resolve(self, use: Json) -> tuple["Crate", Json]:
+    def _resolve(self, use: Json) -> tuple[Crate, Json]:
         """The target of a re-export, and the crate that defines it. The target is `None` in any other crate."""
         if str(use["id"]) in self._index:
             return self, self._index[str(use["id"])]

@@ -45,7 +45,7 @@ def until_accepted(server: subprocess.Popen[bytes], port: int, path: str, body: 
                 method, text = ("GET", None) if body is None else ("POST", json.dumps(body))
                 connection.request(method, path, text, {"content-type": "application/json"})
                 return connection.getresponse().status in (200, 201)
-        except (ConnectionError, http.client.HTTPException):
+        except ConnectionError, http.client.HTTPException:
             return False
 
     until(f"a response to {path}", accepted)

@@ -14,7 +14,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import closing
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from orbit_nodes.measured import Failed, Node, Run, require
 from orbit_nodes.process import spawn
@@ -22,8 +22,6 @@ from orbit_sdk import Client, OrbitError, Tls, Worker
 
 from . import functions
 from .services import OTLP_SIGNALS, Services
-
-T = TypeVar("T")
 
 NODES = 5
 RETENTION_S = 180
@@ -47,7 +45,7 @@ def unused_ports() -> Iterator[int]:
         yield port
 
 
-async def eventually(what: str, look: Callable[[], Awaitable[T | None]], timeout_s: float = 300) -> T:
+async def eventually[T](what: str, look: Callable[[], Awaitable[T | None]], timeout_s: float = 300) -> T:
     """Polls until the result is truthy."""
     deadline, pause_s = time.monotonic() + timeout_s, 0.05
     while not (found := await look()):

@@ -4,7 +4,6 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
 from statistics import mean, median
-from typing import TypeVar
 
 from long_measure import SMALL, bench, period, sandbox
 from long_operations import idle_cluster, memory
@@ -15,8 +14,6 @@ from .growth import collect_signals, finish_loop
 from .rows import Row, Target
 from .store import full_store, overview_cpu_s, retention_delays_s
 from .untrained import process_orders
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -44,7 +41,7 @@ class Comparison:
         """Gives both binaries the same number of executions, because compaction grows with the store."""
         return self.bench(f"--executions={self.scaled(executions)}", "--warm-up=0", "--settle", *arguments)
 
-    def each(self, workload: Callable[[Run], T]) -> list[T]:
+    def each[T](self, workload: Callable[[Run], T]) -> list[T]:
         results = []
         for binary in filter(None, (self.baseline, self.orbit)):
             with sandbox(binary, self.scale) as run:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable
 from contextlib import closing, suppress
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from confluent_kafka import Consumer, KafkaException, Message, Producer, TopicPartition
 from confluent_kafka.cimpl import NewTopic
@@ -10,11 +10,10 @@ from orbit_nodes.sandbox import TIMEOUT, until
 
 from .broker import Broker
 
-T = TypeVar("T")
 ATTEMPT_TIMEOUT = 5
 
 
-def retried(what: str, read: Callable[[], T]) -> T:
+def retried[T](what: str, read: Callable[[], T]) -> T:
     """A read can fail or go unanswered while the broker is loading a partition or its groups."""
 
     def attempt() -> T | None:

@@ -14,12 +14,10 @@ from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
 from socketserver import BaseServer
 from ssl import SSLContext
-from typing import Any, NamedTuple, Self, TypeVar
+from typing import Any, NamedTuple, Self
 
 from .process import LISTENERS, Command, NodeProcess, Process, flags, kill, reserve_ports, spawn
 
-T = TypeVar("T")
-Server = TypeVar("Server", bound=BaseServer)
 Variables = dict[str, str] | None
 
 ROOT = Path(__file__).parents[3]
@@ -40,7 +38,7 @@ ECHO = {
 REGISTRATION = {"worker_id": "w", "runtime": "shell", "contracts": [{"task_name": "echo", "contract_version": "1.0.0"}]}
 
 
-def until(what: str, condition: Callable[[], T | None]) -> T:
+def until[T](what: str, condition: Callable[[], T | None]) -> T:
     deadline, error = time.monotonic() + TIMEOUT, None
     while time.monotonic() < deadline:
         try:
@@ -118,17 +116,17 @@ class Sandbox(ExitStack):
 
         return process
 
-    def serve(self, server: Server) -> Server:
+    def serve[Server: BaseServer](self, server: Server) -> Server:
         self.enter_context(server)
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
         self.callback(server.shutdown)
         return server
 
-    def node(self) -> "Node":
+    def node(self) -> Node:
         self.nodes.append(Node(self, len(self.nodes)))
         return self.nodes[-1]
 
-    def dev(self, **settings: Any) -> "Node":
+    def dev(self, **settings: Any) -> Node:
         return self.node().start("dev", **settings).ready()
 
     def worker(self, **settings: object) -> Process:

@@ -94,7 +94,7 @@ class Relay(RelayProcess):
     ) -> None:
         super().__init__(sandbox, [*relay_command(nodes, database.url("relay")), *flags], index)
 
-    def await_leadership(self) -> "Relay":
+    def await_leadership(self) -> Relay:
         until("the relay to lead", lambda: self.metrics()["leader"])
         return self
 

@@ -97,7 +97,7 @@ class Postgres:
     def connect(self, database: str, user: str = "admin") -> Connection:
         return psycopg.connect(self.url(database, user), autocommit=True)
 
-    def create_database(self, *scripts: str) -> "Database":
+    def create_database(self, *scripts: str) -> Database:
         self._databases += 1
         name = f"db{self._databases}"
         with self.connect("postgres") as admin:
@@ -107,7 +107,7 @@ class Postgres:
             database.run(script)
         return database
 
-    def bank(self, *scripts: str) -> "Database":
+    def bank(self, *scripts: str) -> Database:
         return self.create_database(SCHEMA, GRANTS, WALLETS, *scripts)
 
 

@@ -15,7 +15,9 @@ from orbit_nodes.sandbox import ADMIN, TIMEOUT, request, until
 
 def test_cluster_forms_with_slow_dns_and_reconnects_without_dns(sandbox):
     library = sandbox.directory / "slow_dns.so"
-    subprocess.run(["cc", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("slow_dns.c")], check=True)
+    subprocess.run(
+        ["cc", "-std=gnu23", "-shared", "-fPIC", "-o", library, Path(__file__).with_name("slow_dns.c")], check=True
+    )
     first, second = sandbox.node(), sandbox.node()
 
     def start(node, **settings):

@@ -26,7 +26,7 @@ def eventually(check, deadline=None):
     while True:
         try:
             return check()
-        except (AssertionError, requests.RequestException):
+        except AssertionError, requests.RequestException:
             if time.monotonic() > deadline:
                 raise
             time.sleep(0.2)

@@ -14,7 +14,7 @@ RETRYABLE = {None: "drops-lost-update", "NO_LEADER": "", "OVERLOADED": "", "OUTC
 
 
 class Activation:
-    def __init__(self, worker: "FunctionWorker", task: pb.Task, channel: grpc.aio.Channel) -> None:
+    def __init__(self, worker: FunctionWorker, task: pb.Task, channel: grpc.aio.Channel) -> None:
         self.worker, self.task, self.stub, self.cursor = worker, task, WorkerServiceStub(channel), 0
 
     async def update(self, **fields: Any) -> pb.UpdateFunctionResponse:

@@ -56,7 +56,7 @@ def generate(seed: int, host: Host) -> Case:
     return replace(case, program=generator.with_prefetch(case.program))
 
 
-def _case(seed: int, host: Host, generator: "_Generator", random: Random) -> Case:
+def _case(seed: int, host: Host, generator: _Generator, random: Random) -> Case:
     body = generator.block(0, random.randint(2, 4))
     program = Program(body, runs=random.choice((1, 1, 1, 2)))
     if host is Host.SIMULATED:

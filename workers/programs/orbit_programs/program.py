@@ -165,7 +165,7 @@ class Program:
     def find(self, id: int) -> Statement:
         return next(it for it in self.statements() if it.id == id)
 
-    def rewrite(self, id: int, replacement: Block) -> "Program":
+    def rewrite(self, id: int, replacement: Block) -> Program:
         """Replaces one statement with any number of others."""
 
         def visit(block: Block) -> Block:

@@ -55,7 +55,7 @@ class Runner:
         results: dict[Case, list[Violation]] = {}
 
         def fail(cases: Sequence[Case]) -> list[bool]:
-            results.update(zip(cases, map(violations, cases, self._observe(cases)), strict=True))
+            results.update(zip(cases, map(violations, cases, self._observe(cases), strict=True), strict=True))
             return [any(it.kind is kind for it in results[case]) for case in cases]
 
         smallest = shrink(case, fail)

@@ -5,7 +5,7 @@ from decimal import Decimal
 from functools import partial
 from typing import Any, TypedDict, assert_type
 
-from orbit_sdk import Context, FunctionContext
+from orbit_sdk import Context, FunctionContext, Signal, Task
 
 Json = int | float | str | list[Any] | dict[str, Any] | None
 
@@ -57,3 +57,8 @@ async def lambda_keeps_a_json_type(ctx: FunctionContext, rows: list[Row]) -> dic
     totals = await ctx.step("a", lambda: {"net": 1})
     totals["tax"] = 2
     return totals
+
+
+async def wrong_input_is_refused(ctx: FunctionContext, task: Task[int, int], signal: Signal[int, int]) -> None:
+    await ctx.start("a", task, "text")  # type: ignore[misc]
+    _: Signal[object, int] = signal  # type: ignore[assignment]

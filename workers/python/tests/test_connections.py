@@ -50,7 +50,7 @@ async def error_page(status):
                 if head[3] == 1:
                     requests.append(status)
                     writer.write(frame(1, 4, head[5:], headers) + frame(0, 1, head[5:], b"<html>No</html>"))
-        except (EOFError, OSError):
+        except EOFError, OSError:
             pass
         finally:
             writer.close()

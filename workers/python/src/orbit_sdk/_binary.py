@@ -23,7 +23,7 @@ def dump(serialise: Callable[..., Any], text_key: Callable[[Any], str]) -> Any:
         if isinstance(plain, dict) and isinstance(native, dict):
             return plain | {text_key(key): merge(plain.get(text_key(key)), native[key]) for key in found}
         if isinstance(plain, list) and isinstance(native, list | tuple) and len(plain) == len(native):
-            return list(map(merge, plain, native))
+            return list(map(merge, plain, native, strict=True))
         return native
 
     if not (binary := find(serialise(by_alias=False, warnings=False))):

@@ -5,7 +5,7 @@ import uuid
 from collections.abc import AsyncIterator, Sequence
 from datetime import datetime, timedelta
 from pathlib import Path
-from typing import Any, Self, TypeVar, Unpack, overload
+from typing import Any, Self, Unpack, overload
 
 from . import _changes, _deploy, _execution, _json, _listing, _start, _times
 from ._blobs.transfer import Blobs, Payloads
@@ -22,8 +22,6 @@ from ._schedule import Schedule, ScheduleState, schedule_state
 from ._start import StartOptions
 from ._stub import Stub
 from ._transport import Addresses, Tls, Token, Transport
-
-T = TypeVar("T")
 
 RETRY_SECONDS = 30
 
@@ -98,7 +96,7 @@ class Client:
         return Execution(self, response.execution_id or request.execution_id, response.created or id is None)
 
     @overload
-    async def start_and_wait(
+    async def start_and_wait[T](
         self, workflow: str, input: Any, type: type[T], *, timeout: float | None = None, **options: Unpack[StartOptions]
     ) -> T: ...
     @overload

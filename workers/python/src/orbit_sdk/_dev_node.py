@@ -101,5 +101,5 @@ class DevNode:
             with closing(HTTPConnection(addresses["health"], timeout=1)) as connection:
                 connection.request("GET", "/readyz")
                 return connection.getresponse().status == 200
-        except (OSError, ValueError, HTTPException):
+        except OSError, ValueError, HTTPException:
             return False

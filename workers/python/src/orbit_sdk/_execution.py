@@ -4,12 +4,12 @@ import asyncio
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Literal, TypeVar, Unpack, overload
+from typing import TYPE_CHECKING, Any, Literal, Unpack, overload
 
 from . import _json, _listing, _stream, _times
 from ._errors import ExecutionFailed, OrbitError
 from ._functions.names import step_id
-from ._functions.targets import R, Signal
+from ._functions.targets import Signal
 from ._gen import orbit_pb2 as pb
 from ._reply import ReplyOptions, SignalStart, send_and_wait
 from ._rpc import ATTEMPT_SECONDS
@@ -17,7 +17,6 @@ from ._rpc import ATTEMPT_SECONDS
 if TYPE_CHECKING:
     from ._client import Client
 
-T = TypeVar("T")
 
 WAIT_SECONDS = 20
 EXPLAIN_SECONDS = 2
@@ -32,7 +31,7 @@ def signal_request(id: str, name: str, payload: bytes | None, dedup_id: str | No
 class Execution:
     """The handle of an execution. Methods that take a `type` raise ValueError if the value does not match it."""
 
-    def __init__(self, client: "Client", id: str, created: bool = False) -> None:
+    def __init__(self, client: Client, id: str, created: bool = False) -> None:
         self._call, self.id = client._rpc.call, id
         self.__rpc, self.__payloads = client._rpc, client._payloads
         self.created = created
@@ -53,7 +52,9 @@ class Execution:
         await self._call("OrbitService/SignalExecution", request, pb.SignalExecutionResponse)
 
     @overload
-    async def signal_and_wait(self, signal: Signal[T, R], payload: T = ..., **options: Unpack[ReplyOptions]) -> R: ...
+    async def signal_and_wait[T, R](
+        self, signal: Signal[T, R], payload: T = ..., **options: Unpack[ReplyOptions]
+    ) -> R: ...
     @overload
     async def signal_and_wait(self, signal: str, payload: Any = None, **options: Unpack[ReplyOptions]) -> Any: ...
     async def signal_and_wait(
@@ -148,7 +149,7 @@ class Execution:
 
     def stream(
         self, *, run: int | None = None, start: int = 1, omit_payloads: bool = False
-    ) -> AsyncGenerator[_stream.Update, None]:
+    ) -> AsyncGenerator[_stream.Update]:
         """Yields events and heartbeat details until the execution ends. It begins like `history`.
 
         After a broken connection it resumes on any node, and no event is lost or repeated. Leave the loop to cancel it.
@@ -182,7 +183,7 @@ class Execution:
             request.cursor = page.next_cursor
 
     @overload
-    async def query(self, name: str, type: type[T], *, wait: float = 0) -> T | None: ...
+    async def query[T](self, name: str, type: type[T], *, wait: float = 0) -> T | None: ...
     @overload
     async def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any: ...
     async def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any:
@@ -197,7 +198,7 @@ class Execution:
         return None if value is None else _json.decoder(type)(value, name)
 
     @overload
-    async def result(self, type: type[T]) -> T: ...
+    async def result[T](self, type: type[T]) -> T: ...
     @overload
     async def result(self, type: Any = Any) -> Any: ...
     async def result(self, type: Any = Any) -> Any:

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import grpc
 from google.protobuf.message import Message
@@ -17,8 +17,6 @@ from google.protobuf.message import Message
 from ._errors import TRANSIENT_CODES, OrbitError
 from ._interceptor import Call, Interceptor
 from ._transport import Backoff, Metadata, Transport, node_code, orbit_error
-
-M = TypeVar("M", bound=Message)
 
 ATTEMPT_SECONDS = 15
 RETRIED_CODES = TRANSIENT_CODES | {"UNAVAILABLE", "DEADLINE_EXCEEDED", "CANCELLED", "INTERNAL", "STORAGE_ERROR"}
@@ -45,7 +43,7 @@ class Channel:
     def _open(self, transport: Transport) -> Any:
         return transport.open_async(self.address)
 
-    async def send(self, call: Call, response: type[M], timeout: float | None, metadata: Metadata) -> M:
+    async def send[M: Message](self, call: Call, response: type[M], timeout: float | None, metadata: Metadata) -> M:
         method = self._channel.unary_unary(f"/{call.method}", type(call.request).SerializeToString, response.FromString)
         result: M = await self._invoke(method, call.request, timeout=timeout, metadata=metadata)
         return result
@@ -53,7 +51,7 @@ class Channel:
     async def _invoke(self, method: Any, request: Message, **options: Any) -> Any:
         return await method(request, **options)
 
-    def stream(self, call: Call, response: type[M], metadata: Metadata) -> Any:
+    def stream[M: Message](self, call: Call, response: type[M], metadata: Metadata) -> Any:
         serialize = type(call.request).SerializeToString
         method = self._channel.unary_stream(f"/{call.method}", serialize, response.FromString)
         return method(call.request, metadata=metadata)
@@ -125,7 +123,7 @@ class Rpc:
         for channel in list(self._channels):
             await channel.close()
 
-    async def call(
+    async def call[M: Message](
         self,
         method: str,
         request: Message,
@@ -146,7 +144,7 @@ class Rpc:
             proceed = partial(_intercept, interceptor, proceed)
         return await proceed(Call(f"{self._package}.{method}", request, metadata or {}))
 
-    async def _retry(
+    async def _retry[M: Message](
         self, send: Send, response: type[M], timeout: float | None, idempotent: bool, with_age: bool, call: Call
     ) -> M:
         backoff, deadline, token_retried = Backoff(), math.inf, False

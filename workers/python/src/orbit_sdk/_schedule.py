@@ -67,7 +67,7 @@ class ScheduleState:
 class Schedule:
     """The handle of a schedule. An update, delete, trigger or backfill with an unknown outcome is not retried."""
 
-    def __init__(self, client: "Client", id: str) -> None:
+    def __init__(self, client: Client, id: str) -> None:
         self._client, self._call, self.id = client, client._rpc.call, id
 
     def __repr__(self) -> str:

@@ -80,7 +80,7 @@ class Reader:
         raise NoResponse("the node closed the stream")
 
 
-async def follow(rpc: Rpc, request: pb.StreamExecutionRequest) -> AsyncGenerator[Update, None]:
+async def follow(rpc: Rpc, request: pb.StreamExecutionRequest) -> AsyncGenerator[Update]:
     reader, backoff = Reader(rpc), Backoff()
     while True:
         try:

@@ -6,13 +6,13 @@ import threading
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from concurrent.futures import Future
 from pathlib import Path
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack, overload
+from typing import Any, Concatenate, Self, Unpack, overload
 
 from ._blobs.transfer import Blobs
 from ._client import Client
 from ._execution import Execution
 from ._functions import detached
-from ._functions.targets import R, Signal
+from ._functions.targets import Signal
 from ._interceptor import Interceptor
 from ._reply import ReplyOptions
 from ._rpc import ThreadedChannel
@@ -21,9 +21,6 @@ from ._start import StartOptions
 from ._stub import Stub
 from ._times import to_seconds
 from ._transport import Addresses, Tls, Token
-
-T = TypeVar("T")
-P = ParamSpec("P")
 
 
 class LoopThread:
@@ -37,14 +34,14 @@ class LoopThread:
         self._thread = threading.Thread()
         self._closed = False
 
-    def run(self, start: Callable[[], Awaitable[T]]) -> T:
+    def run[T](self, start: Callable[[], Awaitable[T]]) -> T:
         future = self.submit(start)
         try:
             return future.result()
         finally:
             future.cancel()  # After a KeyboardInterrupt.
 
-    def submit(self, start: Callable[[], Awaitable[T]]) -> Future[T]:
+    def submit[T](self, start: Callable[[], Awaitable[T]]) -> Future[T]:
         async def work() -> T:
             return await start()
 
@@ -77,7 +74,7 @@ class LoopThread:
             runner.run(serve())
 
 
-def _blocking(method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[Concatenate[Any, P], T]:
+def _blocking[**P, T](method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[Concatenate[Any, P], T]:
     @functools.wraps(method)
     def call(self: Any, /, *arguments: P.args, **options: P.kwargs) -> T:
         loop: LoopThread = self._loop
@@ -86,17 +83,19 @@ def _blocking(method: Callable[Concatenate[Any, P], Awaitable[T]]) -> Callable[C
     return call
 
 
-def _starting(
+def _starting[**P](
     method: Callable[Concatenate[Any, P], Awaitable[Execution]],
-) -> Callable[Concatenate[Any, P], "SyncExecution"]:
+) -> Callable[Concatenate[Any, P], SyncExecution]:
     @functools.wraps(method)
-    def call(self: Any, /, *arguments: P.args, **options: P.kwargs) -> "SyncExecution":
+    def call(self: Any, /, *arguments: P.args, **options: P.kwargs) -> SyncExecution:
         return SyncExecution(self._loop, _blocking(method)(self, *arguments, **options))
 
     return call
 
 
-def _iterating(method: Callable[Concatenate[Any, P], AsyncIterator[T]]) -> Callable[Concatenate[Any, P], Iterator[T]]:
+def _iterating[**P, T](
+    method: Callable[Concatenate[Any, P], AsyncIterator[T]],
+) -> Callable[Concatenate[Any, P], Iterator[T]]:
     @functools.wraps(method)
     def call(self: Any, /, *arguments: P.args, **options: P.kwargs) -> Iterator[T]:
         items = method(self._async, *arguments, **options)
@@ -143,16 +142,16 @@ class SyncClient:
         """Closes the connections. Open requests raise `concurrent.futures.CancelledError`."""
         self._loop.close()
 
-    def execution(self, id: str) -> "SyncExecution":
+    def execution(self, id: str) -> SyncExecution:
         """Returns the handle of an existing execution, without a request."""
         return SyncExecution(self._loop, self._async.execution(id))
 
-    def schedule(self, id: str) -> "SyncSchedule":
+    def schedule(self, id: str) -> SyncSchedule:
         """Returns the handle of a new or existing schedule, without a request."""
         return SyncSchedule(self._loop, self._async.schedule(id))
 
     @overload
-    def start_and_wait(
+    def start_and_wait[T](
         self, workflow: str, input: Any, type: type[T], *, timeout: float | None = None, **options: Unpack[StartOptions]
     ) -> T: ...
     @overload
@@ -228,7 +227,7 @@ class SyncExecution:
     units = _iterating(Execution.units)
 
     @overload
-    def signal_and_wait(self, signal: Signal[T, R], payload: T = ..., **options: Unpack[ReplyOptions]) -> R: ...
+    def signal_and_wait[T, R](self, signal: Signal[T, R], payload: T = ..., **options: Unpack[ReplyOptions]) -> R: ...
     @overload
     def signal_and_wait(self, signal: str, payload: Any = None, **options: Unpack[ReplyOptions]) -> Any: ...
     def signal_and_wait(self, signal: Any, payload: Any = None, **options: Unpack[ReplyOptions]) -> Any:
@@ -236,7 +235,7 @@ class SyncExecution:
         return self._loop.run(lambda: self._async.signal_and_wait(signal, payload, **options))
 
     @overload
-    def query(self, name: str, type: type[T], *, wait: float = 0) -> T | None: ...
+    def query[T](self, name: str, type: type[T], *, wait: float = 0) -> T | None: ...
     @overload
     def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any: ...
     def query(self, name: str, type: Any = Any, *, wait: float = 0) -> Any:
@@ -244,7 +243,7 @@ class SyncExecution:
         return self._loop.run(lambda: self._async.query(name, type, wait=wait))
 
     @overload
-    def result(self, type: type[T], *, timeout: float | None = None) -> T: ...
+    def result[T](self, type: type[T], *, timeout: float | None = None) -> T: ...
     @overload
     def result(self, type: Any = Any, *, timeout: float | None = None) -> Any: ...
     def result(self, type: Any = Any, *, timeout: float | None = None) -> Any:

@@ -12,7 +12,7 @@ from contextlib import asynccontextmanager, suppress
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from . import _process
 from ._blobs.transfer import Blobs, check_option
@@ -23,7 +23,6 @@ from ._functions.context import FunctionContext
 from ._functions.definition import Attribute, Function, Use, Uses
 from ._functions.replay import IDLE_SECONDS
 from ._functions.runner import Parking, Runner
-from ._functions.targets import In, Out
 from ._gen import worker_pb2 as pb
 from ._handler import Handler, Options
 from ._interceptor import Interceptor
@@ -34,7 +33,6 @@ from .events import Event, FunctionReplayed
 
 log = logging.getLogger("orbit_sdk")
 
-F = TypeVar("F", bound=Callable[..., Any])
 
 MAX_SLOTS = 10_000
 MAX_IDLE_FUNCTIONS = 10_000
@@ -92,7 +90,7 @@ class Worker:
         self._started = False
         self._stopped_at = math.inf
 
-    def task(self, name: str, version: str = "1.0.0") -> Callable[[F], F]:
+    def task[F: Callable[..., Any]](self, name: str, version: str = "1.0.0") -> Callable[[F], F]:
         """Registers the decorated function, which takes `(input)` or `(input, ctx)`, and returns it unchanged."""
         if not isinstance(name, str) or not name:
             raise TypeError('a task needs a name, as in @worker.task("payments.charge")')
@@ -107,7 +105,7 @@ class Worker:
 
         return register
 
-    def function(
+    def function[In, Out](
         self,
         name: str,
         version: str = "1.0.0",
@@ -223,7 +221,7 @@ class Worker:
             self._stopped_at = -math.inf
         self.stop()
 
-    def _copy(self, address: str) -> "Worker":
+    def _copy(self, address: str) -> Worker:
         copy = Worker(address, id=self._id, slots=self._slots, on_event=self._on_event)
         copy._options, copy._handlers = self._options, dict(self._handlers)
         copy._functions, copy.__parking = dict(self._functions), self.__parking

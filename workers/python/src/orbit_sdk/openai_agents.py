@@ -186,7 +186,7 @@ class _Batch:
     So only the first failure is raised, after the other calls have ended.
     """
 
-    _by_run: ClassVar[WeakValueDictionary[int, "_Batch"]] = WeakValueDictionary()
+    _by_run: ClassVar[WeakValueDictionary[int, _Batch]] = WeakValueDictionary()
 
     def __init__(self, usage: agents.Usage) -> None:
         self._usage = usage  # Keeps its id in use.
@@ -195,7 +195,7 @@ class _Batch:
         self._is_failing = False
 
     @classmethod
-    def of(cls, context: ToolContext[Any]) -> "_Batch":
+    def of(cls, context: ToolContext[Any]) -> _Batch:
         """The calls of a run share its usage."""
         return cls._by_run.setdefault(id(context.usage), cls(context.usage))
 

@@ -11,7 +11,7 @@ import random
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 import psycopg
 from psycopg import generators
@@ -27,8 +27,6 @@ from ._functions import hints
 
 __all__ = ["Database"]
 
-In = TypeVar("In")
-Out = TypeVar("Out")
 _Connection = psycopg.Connection[Any] | psycopg.AsyncConnection[Any]
 _Statement = tuple[str, list[str]]
 
@@ -57,18 +55,18 @@ class Database:
             raise TypeError(f"Database takes a pool of psycopg_pool; got {type(pool).__name__}")
         self._pool = pool
 
-    def transaction(self, body: Callable[[In, Any], Out]) -> Callable[[In], Out]:
+    def transaction[In, Out](self, body: Callable[[In, Any], Out]) -> Callable[[In], Out]:
         """A handler whose writes through `tx` commit once per idempotency key. A repeat returns the stored output."""
         return self._wrap(body, _Attempt, inspect.Parameter.empty)
 
-    def compensation(self, body: Callable[[Any, Any], Out]) -> Callable[[Any], Out]:
+    def compensation[Out](self, body: Callable[[Any, Any], Out]) -> Callable[[Any], Out]:
         """A handler that undoes a `transaction` once. Its input needs the step's `idempotency_key` and `unknown`.
 
         The body receives the step's stored output. If the step has not committed, it is blocked instead.
         """
         return self._wrap(body, _CompensationAttempt, Any)
 
-    def _wrap(self, body: Callable[..., Any], kind: "type[_Attempt]", input_type: Any) -> Callable[[Any], Any]:
+    def _wrap(self, body: Callable[..., Any], kind: type[_Attempt], input_type: Any) -> Callable[[Any], Any]:
         pool = self._pool
         signature = inspect.signature(body)
         if not _handler._accepts(signature, 2):

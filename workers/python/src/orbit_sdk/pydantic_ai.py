@@ -8,7 +8,7 @@ import time
 from collections.abc import AsyncIterable, Awaitable, Callable, Mapping, Sequence
 from contextvars import ContextVar
 from datetime import timedelta
-from typing import Any, ClassVar, Generic, TypeVar
+from typing import Any, ClassVar
 
 import pydantic_ai
 
@@ -36,9 +36,6 @@ from pydantic_core import PydanticSerializationError, to_jsonable_python
 
 __all__ = ["ANSWER", "AwaitAnswers", "OrbitDurability"]
 
-P = TypeVar("P")
-W = TypeVar("W")
-R = TypeVar("R")
 
 ANSWER: Signal[JsonValue, Any] = Signal("agent_answer", keyed=True)
 """Answers an approval or another external event. Its correlation key is the resume token."""
@@ -166,7 +163,7 @@ class _Backend(durable.DurableOperationBackend[object]):
     def __init__(self, model_options: TaskOptions, *, records_events: bool) -> None:
         self.model_options, self.records_events = model_options, records_events
 
-    def bind(self, operation: durable.DurableOperation[P, W, R]) -> durable.BoundDurableOperation[P, W, R]:
+    def bind[P, W, R](self, operation: durable.DurableOperation[P, W, R]) -> durable.BoundDurableOperation[P, W, R]:
         return _Operation(operation, self)
 
     def config_for_tool(self, operation: object, *, tool: object | None, tool_name: str) -> object:
@@ -179,7 +176,7 @@ class _Backend(durable.DurableOperationBackend[object]):
         return context.attempt if (context := current_context()) else 1
 
 
-class _Operation(Generic[P, W, R]):
+class _Operation[P, W, R]:
     def __init__(self, operation: durable.DurableOperation[P, W, R], backend: _Backend) -> None:
         self.operation, self._backend = operation, backend
 
@@ -369,7 +366,7 @@ def _rebuild_model_error(failure: StepFailed) -> exceptions.ModelAPIError:
             return exceptions.ModelHTTPError.for_category(category, status_code=status, model_name=model, body=body)
         error: exceptions.ModelAPIError = (category or exceptions.ModelAPIError)(model, failure.message, body=body)
         return error
-    except (KeyError, TypeError, ValueError):  # Some categories have constructors of their own.
+    except KeyError, TypeError, ValueError:  # Some categories have constructors of their own.
         return exceptions.ModelAPIError(model, failure.message, body=body)
 
 

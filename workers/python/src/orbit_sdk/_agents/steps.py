@@ -3,7 +3,7 @@
 import asyncio
 import re
 from collections.abc import Awaitable, Callable, Iterable, Mapping
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from .. import _json
 from .._context import current_context
@@ -13,7 +13,6 @@ from .._functions.options import ScopeOptions, StepOptions, TaskOptions
 from .._functions.step import StepFailed
 from .turns import ToolCall, turns_of
 
-T = TypeVar("T")
 Body = Callable[[], Awaitable[Any]]
 
 MAX_RESULT_BYTES = 2 << 20
@@ -85,7 +84,7 @@ async def _run_uninterrupted(body: Body) -> Any:
     return task.result()
 
 
-async def request_model(
+async def request_model[T](
     ctx: FunctionContext,
     body: Body,
     *,

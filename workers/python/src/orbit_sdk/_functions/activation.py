@@ -34,7 +34,7 @@ LONG_REPLAY_STEPS = 1000
 
 
 class Activation:
-    def __init__(self, runner: "Runner", function: Function[Any, Any], job: Job) -> None:
+    def __init__(self, runner: Runner, function: Function[Any, Any], job: Job) -> None:
         self._runner, self._session, self._function, self.job = runner, runner.session, function, job
         self.replay: Replay | None = None
         self.active_at = time.monotonic()

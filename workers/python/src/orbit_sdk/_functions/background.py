@@ -26,7 +26,7 @@ WAITS = ("await", "sleep", "sleep_until")
 LISTING = "unhandled_failure"
 
 
-def note_start(replay: "Replay", request: Request) -> None:
+def note_start(replay: Replay, request: Request) -> None:
     request.turn = replay.turn
     replay.listeners.note_start(request)
     replay.losers.note_start()
@@ -39,13 +39,13 @@ def note_start(replay: "Replay", request: Request) -> None:
         waiting = replay.open.get(waiting.scope.key)
 
 
-def _only_waits(replay: "Replay", request: Request) -> bool:
+def _only_waits(replay: Replay, request: Request) -> bool:
     if request.inner:
         return all(_only_waits(replay, replay.open[key]) for key in request.inner.open_steps)
     return request.kind in WAITS
 
 
-def check_finished(replay: "Replay", scope: Scope) -> None:
+def check_finished(replay: Replay, scope: Scope) -> None:
     """The scope returns, which stops its open steps. Fails the activation if the code still needs one of them."""
     scope.has_returned = True
     for request in (replay.open[key] for key in scope.open_steps):
@@ -62,7 +62,7 @@ def check_finished(replay: "Replay", scope: Scope) -> None:
             replay.fail(_describe_unfinished(request))
 
 
-def check_too_late(replay: "Replay", request: Request) -> None:
+def check_too_late(replay: Replay, request: Request) -> None:
     """A task requests this step after its scope has returned."""
     lineage = list(_lineage(request.task))
     # A task that is cancelled itself is cleaning up. Otherwise its creator is about to cancel it.
@@ -100,7 +100,7 @@ def _is_listener(task: Task | None) -> bool:
     return any(it.has_waited and not it.is_main for it in _lineage(task))
 
 
-def is_poll_with_new_lock(replay: "Replay", task: Task | None) -> bool:
+def is_poll_with_new_lock(replay: Replay, task: Task | None) -> bool:
     """A handler can end the scope and pass its lock to a poll in one turn. Timing must not decide that either."""
     return task is not None and task.lock_turn == replay.turn and _is_listener(task)
 
@@ -111,7 +111,7 @@ class FailedTasks:
     While the function only waits, a suspended inline step lists it as a problem, until the code awaits the task.
     """
 
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._replay = replay
         recorded = {key: step for key, step in replay.journal.internal.items() if name_of(key) == LISTING}
         self._open = {key for key, step in recorded.items() if not step.seq}
@@ -198,7 +198,7 @@ def _line_of(error: Exception) -> str:
     return next((line for line in reversed(lines) if line != UNKNOWN_LINE), UNKNOWN_LINE)
 
 
-def describe_foreign_wait(replay: "Replay") -> str:
+def describe_foreign_wait(replay: Replay) -> str:
     """Names the line at which the innermost open scope is blocked."""
     scope = next((request.inner for request in reversed(replay.open.values()) if request.inner), replay.root)
     line = UNKNOWN_LINE

@@ -12,39 +12,32 @@ from collections.abc import Callable, Mapping, Sequence
 from datetime import date, time, timedelta
 from decimal import Decimal
 from pathlib import PurePath
-from typing import Any, ClassVar, Never, Protocol, TypeAlias, TypeVar
+from typing import Any, ClassVar, Never, Protocol
 from uuid import UUID
 
 from .._context import Context
-from .targets import In, Out
-
-In_contra = TypeVar("In_contra", contravariant=True)
-Out_co = TypeVar("Out_co", covariant=True)
 
 
-class TakesNothing(Protocol[Out_co]):
-    def __call__(self) -> Out_co: ...
+class TakesNothing[Out](Protocol):
+    def __call__(self) -> Out: ...
 
 
-class TakesInput(Protocol[In_contra, Out_co]):
-    def __call__(self, input: In_contra, /) -> Out_co: ...
+class TakesInput[In, Out](Protocol):
+    def __call__(self, input: In, /) -> Out: ...
 
 
-class TakesContext(Protocol[In_contra, Out_co]):
-    def __call__(self, input: In_contra, context: Context, /) -> Out_co: ...
+class TakesContext[In, Out](Protocol):
+    def __call__(self, input: In, context: Context, /) -> Out: ...
 
 
 class AnyTypedDict(Protocol):
     __required_keys__: ClassVar[frozenset[str]]
 
 
-NotLambda: TypeAlias = Callable[[*tuple[object, ...]], Never]
-Body: TypeAlias = Callable[[In], Out] | Callable[[In, Context], Out]
+type NotLambda = Callable[[*tuple[object, ...]], Never]
+type Body[In, Out] = Callable[[In], Out] | Callable[[In, Context], Out]
 
 # The types that JSON leaves as they are, those that it makes a string, and what it makes of any other.
-Plain: TypeAlias = "float | str | Sequence[Plain] | Mapping[str, Plain] | dict[str, object] | AnyTypedDict | None"
-Text: TypeAlias = Decimal | UUID | date | time | timedelta | PurePath
-Json: TypeAlias = int | float | str | list[Any] | dict[str, Any] | None
-
-P = TypeVar("P", bound=Plain)
-S = TypeVar("S", bound=Text)
+type Plain = float | str | Sequence[Plain] | Mapping[str, Plain] | dict[str, object] | AnyTypedDict | None
+type Text = Decimal | UUID | date | time | timedelta | PurePath
+type Json = int | float | str | list[Any] | dict[str, Any] | None

@@ -31,7 +31,7 @@ SEQ_SPACING = MAX_BYTES // RECORD_BYTES + 1
 
 
 class CarryOver:
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._replay = replay
         # Starts a replay of these steps. None if the function has no signals, and in a trial.
         self.begin_trial: Callable[[Sequence[pb.FunctionStep]], Replay] | None = None
@@ -103,7 +103,7 @@ class CarryOver:
             is_complete = not (trial.failure or trial.is_replaying)
             return is_complete and _open_steps(trial, wait) == _open_steps(replay, wait)
 
-    def _run(self, trial: "Replay") -> None:
+    def _run(self, trial: Replay) -> None:
         trial.run_turn()
         while not (trial.failure or trial.root.is_closed) and trial.results.deliver_next():
             self._replay.loop.runs += 1  # The watchdog must see the progress.
@@ -147,6 +147,6 @@ class CarryOver:
             return is_complete and trial.carry_over.next_input == self.next_input
 
 
-def _open_steps(replay: "Replay", omitted: Request) -> dict[str, object]:
+def _open_steps(replay: Replay, omitted: Request) -> dict[str, object]:
     keys = (key for key in replay.root.open_steps if key != omitted.key and not is_internal(key))
     return {key: replay.open[key].spec.get("digest") for key in keys}

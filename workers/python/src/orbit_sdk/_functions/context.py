@@ -10,13 +10,13 @@ from contextlib import contextmanager
 from datetime import datetime
 from functools import partial
 from random import Random
-from typing import Any, NoReturn, TypeVar, Unpack, overload
+from typing import Any, NoReturn, Unpack, overload
 from uuid import UUID
 
 from .. import _failures, _json, _times
 from .._handler import Handler, _accepts
 from . import blocks, captured, detached, hints, journal, unwinding
-from .body_types import Body, Json, NotLambda, P, S, TakesContext, TakesInput, TakesNothing
+from .body_types import Body, Json, NotLambda, Plain, TakesContext, TakesInput, TakesNothing, Text
 from .loop import SCOPE
 from .names import digest, name_of, step_id
 from .options import (
@@ -38,9 +38,7 @@ from .received import ReceivedSignal
 from .replay import Replay
 from .retries import RetriedScope
 from .step import Abort, Done, InvalidSignal, RaceResult, Request, Step, source_line
-from .targets import In, Out, R, Signal, Target
-
-T = TypeVar("T")
+from .targets import Signal, Target
 
 
 class FunctionContext:
@@ -57,55 +55,71 @@ class FunctionContext:
         """A logger that is silent during a replay."""
 
     @overload
-    def step(
+    def step[Out](
         self, name: str, body: TakesNothing[Awaitable[Out]] | NotLambda, **options: Unpack[StepOptions]
     ) -> Step[Out]: ...
     @overload
-    def step(self, name: str, body: TakesNothing[Out] | NotLambda, **options: Unpack[StepOptions]) -> Step[Out]: ...
+    def step[Out](
+        self, name: str, body: TakesNothing[Out] | NotLambda, **options: Unpack[StepOptions]
+    ) -> Step[Out]: ...
     @overload
-    def step(self, name: str, body: TakesNothing[Awaitable[P]], **options: Unpack[StepOptions]) -> Step[P]: ...
+    def step[P: Plain](
+        self, name: str, body: TakesNothing[Awaitable[P]], **options: Unpack[StepOptions]
+    ) -> Step[P]: ...
     @overload
-    def step(self, name: str, body: TakesNothing[P], **options: Unpack[StepOptions]) -> Step[P]: ...
+    def step[P: Plain](self, name: str, body: TakesNothing[P], **options: Unpack[StepOptions]) -> Step[P]: ...
     @overload
-    def step(self, name: str, body: TakesNothing[S], **options: Unpack[StepOptions]) -> Step[str]: ...
+    def step[S: Text](self, name: str, body: TakesNothing[S], **options: Unpack[StepOptions]) -> Step[str]: ...
     @overload
-    def step(self, name: str, body: TakesNothing[Out], **options: Unpack[StepOptions]) -> Step[Json]: ...
+    def step[Out](self, name: str, body: TakesNothing[Out], **options: Unpack[StepOptions]) -> Step[Json]: ...
     @overload
-    def step(
+    def step[In, Out](
         self, name: str, body: TakesInput[In, Awaitable[Out]] | NotLambda, input: In, **options: Unpack[StepOptions]
     ) -> Step[Out]: ...
     @overload
-    def step(
+    def step[In, Out](
         self, name: str, body: TakesInput[In, Out] | NotLambda, input: In, **options: Unpack[StepOptions]
     ) -> Step[Out]: ...
     @overload
-    def step(
+    def step[In, P: Plain](
         self, name: str, body: TakesInput[In, Awaitable[P]], input: In, **options: Unpack[StepOptions]
     ) -> Step[P]: ...
     @overload
-    def step(self, name: str, body: TakesInput[In, P], input: In, **options: Unpack[StepOptions]) -> Step[P]: ...
+    def step[In, P: Plain](
+        self, name: str, body: TakesInput[In, P], input: In, **options: Unpack[StepOptions]
+    ) -> Step[P]: ...
     @overload
-    def step(self, name: str, body: TakesInput[In, S], input: In, **options: Unpack[StepOptions]) -> Step[str]: ...
+    def step[In, S: Text](
+        self, name: str, body: TakesInput[In, S], input: In, **options: Unpack[StepOptions]
+    ) -> Step[str]: ...
     @overload
-    def step(self, name: str, body: TakesInput[In, Out], input: In, **options: Unpack[StepOptions]) -> Step[Json]: ...
+    def step[In, Out](
+        self, name: str, body: TakesInput[In, Out], input: In, **options: Unpack[StepOptions]
+    ) -> Step[Json]: ...
     @overload
-    def step(
+    def step[In, Out](
         self, name: str, body: TakesContext[In, Awaitable[Out]] | NotLambda, input: In, **options: Unpack[StepOptions]
     ) -> Step[Out]: ...
     @overload
-    def step(
+    def step[In, Out](
         self, name: str, body: TakesContext[In, Out] | NotLambda, input: In, **options: Unpack[StepOptions]
     ) -> Step[Out]: ...
     @overload
-    def step(
+    def step[In, P: Plain](
         self, name: str, body: TakesContext[In, Awaitable[P]], input: In, **options: Unpack[StepOptions]
     ) -> Step[P]: ...
     @overload
-    def step(self, name: str, body: TakesContext[In, P], input: In, **options: Unpack[StepOptions]) -> Step[P]: ...
+    def step[In, P: Plain](
+        self, name: str, body: TakesContext[In, P], input: In, **options: Unpack[StepOptions]
+    ) -> Step[P]: ...
     @overload
-    def step(self, name: str, body: TakesContext[In, S], input: In, **options: Unpack[StepOptions]) -> Step[str]: ...
+    def step[In, S: Text](
+        self, name: str, body: TakesContext[In, S], input: In, **options: Unpack[StepOptions]
+    ) -> Step[str]: ...
     @overload
-    def step(self, name: str, body: TakesContext[In, Out], input: In, **options: Unpack[StepOptions]) -> Step[Json]: ...
+    def step[In, Out](
+        self, name: str, body: TakesContext[In, Out], input: In, **options: Unpack[StepOptions]
+    ) -> Step[Json]: ...
     def step(self, name: str, body: Callable[..., Any], input: Any = ..., **options: Unpack[StepOptions]) -> Step[Any]:
         """Runs `body` in this worker, like a task handler. The result is decoded as its return annotation."""
         settings, final_errors = take_error_classes(options)
@@ -119,7 +133,7 @@ class FunctionContext:
             self._note_captures(request, body)
         return Step(self._replay, request)
 
-    def start(self, name: str, target: Target[In, Any], input: In, **options: Unpack[StartOptions]) -> Step[str]:
+    def start[In](self, name: str, target: Target[In, Any], input: In, **options: Unpack[StartOptions]) -> Step[str]:
         """Starts a workflow or function of `uses` as an independent execution, and returns its id without waiting."""
         settings = {option: value for option, value in options.items() if option != "id"}
         arguments = {"workflow": getattr(target, "name", None), "id": options.get("id"), "input": input}
@@ -131,13 +145,17 @@ class FunctionContext:
         return Step(self._replay, request)
 
     @overload
-    def call(self, name: str, target: Target[In, Out], input: In, **options: Unpack[CallOptions]) -> Step[Out]: ...
+    def call[In, Out](
+        self, name: str, target: Target[In, Out], input: In, **options: Unpack[CallOptions]
+    ) -> Step[Out]: ...
     @overload
-    def call(
+    def call[In, Out](
         self, name: str, target: Body[In, Awaitable[Out]], input: In, **options: Unpack[CallOptions]
     ) -> Step[Out]: ...
     @overload
-    def call(self, name: str, target: Body[In, Out], input: In, **options: Unpack[CallOptions]) -> Step[Out]: ...
+    def call[In, Out](
+        self, name: str, target: Body[In, Out], input: In, **options: Unpack[CallOptions]
+    ) -> Step[Out]: ...
     def call(self, name: str, target: Any, input: Any, **options: Unpack[CallOptions]) -> Step[Any]:
         """Runs a task on any worker, or a workflow or function as a child. `target` must be in `uses`."""
         with self._request("task", name, options, CallOptions, input) as request:
@@ -160,7 +178,7 @@ class FunctionContext:
             request.spec["ms"] = max(0, round(time.timestamp() * 1000))
         return Step(self._replay, request)
 
-    def wait_for_signal(
+    def wait_for_signal[T](
         self,
         name: str,
         signal: Signal[T, Any],
@@ -181,7 +199,7 @@ class FunctionContext:
                 request.spec["key"] = key_text(correlation_key)
         return Step(self._replay, request)
 
-    def receive_signal(
+    def receive_signal[T, R](
         self, name: str, signal: Signal[T, R], **options: Unpack[WaitOptions]
     ) -> Step[ReceivedSignal[T, R]]:
         """Like `wait_for_signal`, but the result has the `payload`, and a `reply` for its sender."""
@@ -193,7 +211,7 @@ class FunctionContext:
         wait.decode, wait.can_reply = lambda value, path: ReceivedSignal(decode(value, path), add_reply), True
         return step
 
-    def send_signal(
+    def send_signal[T](
         self, name: str, signal: Signal[T, Any], payload: T, *, execution: str, **options: Unpack[SendOptions]
     ) -> Step[Any]:
         """Sends a signal to the execution with this id. `Sends(signal)` must be in `uses`."""
@@ -204,17 +222,19 @@ class FunctionContext:
         return Step(self._replay, request)
 
     @overload
-    def scope(
+    def scope[T](
         self, name: str, body: TakesNothing[Awaitable[T]] | NotLambda, **options: Unpack[RetriedScopeOptions]
     ) -> Step[T]: ...
     @overload
-    def scope(self, name: str, body: TakesNothing[Awaitable[P]], **options: Unpack[RetriedScopeOptions]) -> Step[P]: ...
+    def scope[P: Plain](
+        self, name: str, body: TakesNothing[Awaitable[P]], **options: Unpack[RetriedScopeOptions]
+    ) -> Step[P]: ...
     @overload
-    def scope(
+    def scope[S: Text](
         self, name: str, body: TakesNothing[Awaitable[S]], **options: Unpack[RetriedScopeOptions]
     ) -> Step[str]: ...
     @overload
-    def scope(
+    def scope[T](
         self, name: str, body: TakesNothing[Awaitable[T]], **options: Unpack[RetriedScopeOptions]
     ) -> Step[Json]: ...
     def scope(self, name: str, body: Callable[..., Any], **options: Unpack[RetriedScopeOptions]) -> Step[Any]:
@@ -226,14 +246,14 @@ class FunctionContext:
             self._note_captures(request, body)
         return Step(self._replay, request)
 
-    def race(self, name: str, *steps: Step[T], **options: Unpack[BlockOptions]) -> Step[RaceResult[T]]:
+    def race[T](self, name: str, *steps: Step[T], **options: Unpack[BlockOptions]) -> Step[RaceResult[T]]:
         """Ends with the first of `steps` that succeeds or fails. The others are stopped and compensated."""
         with self._request("race", name, options, BlockOptions) as request:
             race = blocks.Race(self._replay, steps)
             request.enter, request.decode = race.run, race.decode
         return Step(self._replay, request)
 
-    def repeat(
+    def repeat[T, Out](
         self, name: str, state: T, body: Callable[[T], Awaitable[T | Done[Out]]], **options: Unpack[BlockOptions]
     ) -> Step[Out]:
         """Calls `body` with the state that it last returned, until it returns `Done`. Only one iteration replays."""

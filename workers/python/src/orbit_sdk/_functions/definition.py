@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Literal, NotRequired, TypedDict
 from .._handler import Handler, Options, _accepts
 from . import hints, lint
 from .names import step_id
-from .targets import In, Out, Sends, Signal, Target, Task
+from .targets import Sends, Signal, Target, Task
 
 if TYPE_CHECKING:
     from .context import FunctionContext
@@ -25,17 +25,17 @@ class Attribute(TypedDict):
     """Lets `ctx.set_attributes` change it."""
 
 
-class Function(Target[In, Out]):
+class Function[In, Out](Target[In, Out]):
     """The result of `@worker.function`. Pass it to `client.deploy`, or to `ctx.call` to start it as a child."""
 
     kind = "workflow"
 
     def __init__(
         self,
-        code: Callable[[In, "FunctionContext"], Awaitable[Out]],
+        code: Callable[[In, FunctionContext], Awaitable[Out]],
         name: str,
         version: str,
-        uses: "Uses",
+        uses: Uses,
         retired: Sequence[str],
         also_serves: Sequence[str],
         options: Options,

@@ -36,7 +36,7 @@ def start(
     return id
 
 
-async def send(client: "Client", arguments: dict[str, Any], id: str, version: str, ctx: Context) -> bool:
+async def send(client: Client, arguments: dict[str, Any], id: str, version: str, ctx: Context) -> bool:
     """False if the id belongs to an execution that no attempt of this step has started."""
     options = _start.StartOptions(id=id, version=version, traceparent=ctx.traceparent)
     request = _start.start_request(arguments["workflow"], await client._payloads.encode(arguments["input"]), options)
@@ -45,7 +45,7 @@ async def send(client: "Client", arguments: dict[str, Any], id: str, version: st
     return response.created or not arguments["id"] or await _may_have_started(client, id, ctx)
 
 
-async def _may_have_started(client: "Client", id: str, ctx: Context) -> bool:
+async def _may_have_started(client: Client, id: str, ctx: Context) -> bool:
     """True if an earlier attempt has an unknown outcome, and the execution is not older than the step."""
     if ctx.attempt == 1 and not ctx.redelivery:
         return False

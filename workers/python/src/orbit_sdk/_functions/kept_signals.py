@@ -60,7 +60,7 @@ class _Receipt:
 
 
 class KeptSignals:
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._replay = replay
         self._receipts: list[_Receipt] = []
         # The markers in races that have no result yet, so that the node may have ignored them.

@@ -21,7 +21,7 @@ def is_prompt(request: Request) -> bool:
 
 
 class InsertedSteps:
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._replay = replay
         self._open: dict[str, Request] = {}
         # The late steps that the code has requested in this turn of the replay, and that have no record.

@@ -34,7 +34,7 @@ def check_source(function: Callable[..., Any]) -> None:
     try:
         lines, first_line = inspect.getsourcelines(function)
         definition = ast.parse(textwrap.dedent("".join(lines))).body[0]
-    except (OSError, TypeError, SyntaxError):
+    except OSError, TypeError, SyntaxError:
         return
     if not isinstance(definition, ast.AsyncFunctionDef):
         return

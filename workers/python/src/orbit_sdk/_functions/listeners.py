@@ -47,13 +47,13 @@ class Handling:
     task: Task | None
     turn: int
     # The handling that has led to its wait.
-    previous: "Handling | None"
+    previous: Handling | None
     # The key of its wait. For the result of a block, the keys of the waits in it that have taken a signal.
     keys: list[str]
     # The names of their signals.
     signals: set[str]
     # The earlier signals of its listener that were still being handled when this one arrived.
-    earlier: "list[Handling]" = field(default_factory=list)
+    earlier: list[Handling] = field(default_factory=list)
     # True once its listener has waited again for this signal, or for an earlier one.
     is_over: bool = False
     # The body of a scope, if it has awaited a task that has only fetched the signal.
@@ -64,7 +64,7 @@ class Handling:
     excess: float = 0
 
     @property
-    def round(self) -> "list[Handling]":
+    def round(self) -> list[Handling]:
         """The signals that its listener has received since it was last idle."""
         return [*self.earlier, self]
 
@@ -77,7 +77,7 @@ class Handling:
         """True for the listener that has received the signal, and for the tasks that it has started."""
         return bool(task and self.task and not self.task.is_main and self.task in task.lineage())
 
-    def follows(self, earlier: "Handling", *, in_listener: bool) -> bool:
+    def follows(self, earlier: Handling, *, in_listener: bool) -> bool:
         """True if `earlier` has led to its wait. With `in_listener`, only the tasks of the listener count."""
         it = self
         while it.turn > earlier.turn and it.previous and (not in_listener or it.previous.is_owned_by(it.task)):
@@ -112,7 +112,7 @@ class Ending:
 
 
 class Listeners:
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._replay = replay
         # The handling of the newest result, and whether that result is its signal.
         self._delivered: Handling | None = None

@@ -39,7 +39,7 @@ class Scope:
     """The running code of a function, scope, race or iteration."""
 
     def __init__(
-        self, key: str, kind: str = "function", parent: "Scope | None" = None, *, late_root: str | None = None
+        self, key: str, kind: str = "function", parent: Scope | None = None, *, late_root: str | None = None
     ) -> None:
         self.key, self.kind, self.parent, self.late_root = key, kind, parent, late_root
         self.depth: int = parent.depth + 1 if parent else 0
@@ -85,7 +85,7 @@ class Scope:
         """True if it plainly does. Only then does a signal that it keeps count as handled, and is no open item."""
         return plainly_writes_outside(self.body)
 
-    def chain(self) -> Iterator["Scope"]:
+    def chain(self) -> Iterator[Scope]:
         """This scope, and those around it."""
         scope: Scope | None = self
         while scope:
@@ -148,7 +148,7 @@ class Task(asyncio.Task[Any]):
     def __hash__(self) -> int:
         return self._hash
 
-    def lineage(self) -> Iterator["Task"]:
+    def lineage(self) -> Iterator[Task]:
         """This task, and those that have led to it."""
         task: Task | None = self
         while task:

@@ -55,7 +55,7 @@ class _Taken:
 
 
 class Losers:
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._replay = replay
         self._taken: list[_Taken] = []
         self._replaced: list[Request] = []

@@ -41,7 +41,7 @@ class BlockOptions(NameOptions, total=False):
 
 
 class ScopeOptions(BlockOptions, total=False):
-    compensate: "Compensation | Target[Any, Any] | Callable[..., Any] | None"
+    compensate: Compensation | Target[Any, Any] | Callable[..., Any] | None
 
 
 class WaitOptions(BlockOptions, total=False):

@@ -45,7 +45,7 @@ def may_write_when_resumed(coroutine: Any) -> bool:
     return writes_when_resumed(coroutine).may_write
 
 
-def writes_when_resumed(coroutine: Any) -> "_Search":
+def writes_when_resumed(coroutine: Any) -> _Search:
     """Both judgements for a suspended coroutine, and those that it awaits."""
     search = _Search()
     for frame in frames_of(coroutine):

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class Overlaps:
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._replay = replay
         # For each name path, the newest wait or step of a listener, and the turn before its result.
         self._newest: dict[str, tuple[Request, int]] = {}

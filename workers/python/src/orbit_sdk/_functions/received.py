@@ -1,14 +1,13 @@
 """A signal whose sender can wait for a reply."""
 
 from collections.abc import Callable
-from typing import Generic, Unpack
+from typing import Unpack
 
 from .options import NameOptions
 from .step import Step
-from .targets import R, T
 
 
-class ReceivedSignal(Generic[T, R]):
+class ReceivedSignal[T, R]:
     """The result of `ctx.receive_signal`. It is not JSON, so it cannot leave the scope of its wait."""
 
     def __init__(self, payload: T, add_reply: Callable[[R, NameOptions], Step[None]]) -> None:

@@ -22,7 +22,7 @@ VALUE_SPEC = b'{"kind":"value"}'
 
 
 class Results:
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._replay = replay
         self._heap: list[tuple[float, str, pb.FunctionStep]] = []
         # The `seq` of the newest result that has had its turn.

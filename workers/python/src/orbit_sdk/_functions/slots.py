@@ -46,7 +46,7 @@ class Slots:
     def free(self) -> int:
         return self._total - len(self.running) - self._reserved
 
-    def reserve(self, activation: "Activation", wanted: int) -> int:
+    def reserve(self, activation: Activation, wanted: int) -> int:
         """Grants slots until the next update's response. Without any, the activation is flushed in its turn."""
         if wanted == 1 and not self._is_stalled and self._may_prefetch(activation):
             self._prefetching.add(activation)
@@ -59,7 +59,7 @@ class Slots:
         self.update_offer()
         return granted
 
-    def release(self, activation: "Activation", granted: int, jobs: list[Job]) -> None:
+    def release(self, activation: Activation, granted: int, jobs: list[Job]) -> None:
         """Ends a grant, for which these jobs have arrived."""
         if activation in self._prefetching:
             self._prefetching.remove(activation)
@@ -109,13 +109,13 @@ class Slots:
             log.error("%s", message)
         return Failure("WORKER_STALLED", message)
 
-    def record_end(self, activation: "Activation") -> None:
+    def record_end(self, activation: Activation) -> None:
         """A function counts as slow until now, because a slow step may follow quick ones."""
         if (seconds := activation.slowest_body_seconds) is not None:
             average = self._body_seconds.get(name := activation.job.task.task_name, seconds)
             self._body_seconds[name] = average + (seconds - average) / SMOOTHING
 
-    def _may_prefetch(self, activation: "Activation") -> bool:
+    def _may_prefetch(self, activation: Activation) -> bool:
         assert activation.replay
         # The backlog goes first, so it must run empty for the waiters.
         if activation.replay.timed_bodies or (self._backlog and self.waiters):

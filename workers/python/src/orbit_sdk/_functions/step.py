@@ -8,7 +8,7 @@ import sys
 import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator, Iterator
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any, Generic, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from .. import _json
 from .._errors import Failure
@@ -20,7 +20,6 @@ if TYPE_CHECKING:
     from .listeners import Handling
     from .replay import Replay
 
-T_co = TypeVar("T_co", covariant=True)
 
 # The node keeps no more of a label.
 LABEL_LENGTH = 256
@@ -55,18 +54,18 @@ class Abort(BaseException):
 
 
 @dataclass(frozen=True)
-class Done(Generic[T_co]):
+class Done[T]:
     """Returned by the body of `ctx.repeat` to end the loop with this value."""
 
-    value: T_co
+    value: T
 
 
 @dataclass(frozen=True)
-class RaceResult(Generic[T_co]):
+class RaceResult[T]:
     """The name and the result of the step that won `ctx.race`."""
 
     winner: str
-    value: T_co
+    value: T
 
 
 @dataclass(eq=False)
@@ -114,7 +113,7 @@ class Request:
     # The entry with which a timeout or a later wait has cancelled it, while the code waits for the outcome.
     cancel_entry: pb.FunctionEntry | None = None
     # The signal that has led to it.
-    handling: "Handling | None" = None
+    handling: Handling | None = None
 
     def lineage(self) -> Iterator[Task]:
         """Its task, and those that have led to that."""
@@ -142,12 +141,12 @@ class Request:
         return f"step {self.key or self.name} at {self.spec['source'].removesuffix(LATE_MARK)}"
 
 
-class Step(Coroutine[Any, Any, T_co]):
+class Step[T](Coroutine[Any, Any, T]):
     """A coroutine for one step. The step starts when it is awaited, runs as a task, or enters `ctx.race`."""
 
-    def __init__(self, replay: "Replay", request: Request) -> None:
+    def __init__(self, replay: Replay, request: Request) -> None:
         self._replay, self._request = replay, request
-        self._generator: Generator[Any, Any, T_co] | None = None
+        self._generator: Generator[Any, Any, T] | None = None
         request.scope.unawaited[request.key] = request.spec["source"]
 
     def _take(self) -> Request:
@@ -157,7 +156,7 @@ class Step(Coroutine[Any, Any, T_co]):
             self._replay.refuse(f"{request} is awaited twice; use asyncio.create_task to share its result")
         return request
 
-    def __await__(self) -> Generator[Any, Any, T_co]:
+    def __await__(self) -> Generator[Any, Any, T]:
         self._generator = self._replay.wait_for(self._take())
         return self._generator
 

@@ -24,7 +24,7 @@ TRIALS_PER_NAME = 8
 
 
 class Trials:
-    def __init__(self, begin: Callable[[], "Replay"], recorded_steps: int) -> None:
+    def __init__(self, begin: Callable[[], Replay], recorded_steps: int) -> None:
         self._begin, self._rounds = begin, BASE_ROUNDS + ROUNDS_PER_STEP * recorded_steps
         # The results of the late steps that have run in this activation.
         self.results: dict[str, pb.FunctionStep] = {}

@@ -31,7 +31,7 @@ def is_at_queue(place: Place) -> bool:
     return bool(place) and place[-1][0] is asyncio.Queue.get.__code__
 
 
-def unfinished_waits(replay: "Replay", scope: Scope, is_in_background: Callable[[Task], bool]) -> Iterator[str]:
+def unfinished_waits(replay: Replay, scope: Scope, is_in_background: Callable[[Task], bool]) -> Iterator[str]:
     """The keys of the waits that have taken those signals."""
     tasks = list(_tasks_in(replay, scope))
     if not (handlers := list(filter(is_in_background, tasks))):
@@ -50,19 +50,19 @@ def unfinished_waits(replay: "Replay", scope: Scope, is_in_background: Callable[
                 yield from _backlog(handling, tasks)
 
 
-def _tasks_in(replay: "Replay", scope: Scope) -> Iterator[Task]:
+def _tasks_in(replay: Replay, scope: Scope) -> Iterator[Task]:
     yield from (task for task in scope.tasks if not task.has_finished)
     for key in scope.open_steps:
         if (inner := replay.open[key].inner) and not inner.is_closed:
             yield from _tasks_in(replay, inner)
 
 
-def _has_lost_for(task: Task, handling: "Handling") -> bool:
+def _has_lost_for(task: Task, handling: Handling) -> bool:
     """True if the code that handles this signal has gone on without the task."""
     return task.is_abandoned and not (handling.task and task in handling.task.lineage())
 
 
-def _backlog(oldest: "Handling", tasks: list[Task]) -> Iterator[str]:
+def _backlog(oldest: Handling, tasks: list[Task]) -> Iterator[str]:
     """The later signals of the same listener. A consumer that has not been idle since may be at any of them."""
     for task in tasks:
         later: list[str] = []
@@ -76,7 +76,7 @@ def _backlog(oldest: "Handling", tasks: list[Task]) -> Iterator[str]:
 class _WaitGraph:
     """Leads from each task to the tasks and steps that it awaits."""
 
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._open = replay.open
         self._requests = {id(it.future): it for it in replay.open.values() if it.future}
 

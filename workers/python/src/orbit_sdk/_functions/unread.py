@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 class UnreadResults:
     """The revocable results that are queued, or that wait in the task of their step."""
 
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._replay = replay
         self._requests: dict[Scope, dict[str, Request]] = {}
         # The open blocks whose code has received a signal.

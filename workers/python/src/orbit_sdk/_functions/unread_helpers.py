@@ -51,7 +51,7 @@ class _Held:
 
 
 class UnreadHelpers:
-    def __init__(self, replay: "Replay") -> None:
+    def __init__(self, replay: Replay) -> None:
         self._replay = replay
         self._held: dict[Task, list[_Held]] = {}
         self._prune_at = 0

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 TIMER = "asyncio_timer"
 
 
-def wait_for(replay: "Replay", request: Request) -> Generator[Any, Any, Any]:
+def wait_for(replay: Replay, request: Request) -> Generator[Any, Any, Any]:
     scope, request.future = replay.current_scope(), replay.loop.create_future()
     request.task = task = current_task() if replay.loop.is_running() else None
     if task and _take_overdue(task):
@@ -36,7 +36,7 @@ def wait_for(replay: "Replay", request: Request) -> Generator[Any, Any, Any]:
     return (yield from _time_out(replay, request, task))
 
 
-def start(replay: "Replay", request: Request) -> None:
+def start(replay: Replay, request: Request) -> None:
     scope = replay.current_scope()
     listeners = replay.listeners
     if (scope.has_returned and scope.is_closed) or listeners.has_ended(scope) or listeners.is_too_late(request):
@@ -45,7 +45,7 @@ def start(replay: "Replay", request: Request) -> None:
         replay.start(request)
 
 
-def _time_out(replay: "Replay", request: Request, task: Task) -> Generator[Any, Any, Any]:
+def _time_out(replay: Replay, request: Request, task: Task) -> Generator[Any, Any, Any]:
     """Stops a step after a timeout. If it has finished with an effect meanwhile, the code gets its result."""
     request.future = replay.loop.create_future()
     if request.inner:
@@ -84,7 +84,7 @@ def _take_overdue(task: Task) -> bool:
     return is_overdue and task.cancelling() > 0
 
 
-def start_timer(replay: "Replay", seconds: float, is_timeout: bool) -> asyncio.Future[Any]:
+def start_timer(replay: Replay, seconds: float, is_timeout: bool) -> asyncio.Future[Any]:
     """The sleep step behind `asyncio.sleep`, `timeout` and `wait_for`."""
 
     def stop(future: asyncio.Future[Any]) -> None:

@@ -51,7 +51,7 @@ def check(schema: Any, value: Any) -> None:
     validator = validator_for(schema, default=Draft202012Validator)(schema, registry=Registry())
     try:
         errors = [error for error in validator.iter_errors(value) if not _has_defaults(error)]
-    except (Unresolvable, re.error):
+    except Unresolvable, re.error:
         return
     faults = [f"/{'/'.join(map(str, it.absolute_path))}: {it.message[:300]}" for it in errors[:MAX_FAULTS]]
     if faults:
