@@ -1,8 +1,16 @@
-"""Finds the parts of an annotation that only pydantic can apply."""
+"""Reads annotations, and finds the parts that only pydantic can apply."""
 
 import dataclasses
 import functools
+import inspect
+from annotationlib import Format
+from collections.abc import Callable
 from typing import Annotated, Any, get_args, get_origin, get_type_hints
+
+
+def signature(function: Callable[..., Any]) -> inspect.Signature:
+    """Like `inspect.signature`, but an annotation may name a type that exists for the type checker alone."""
+    return inspect.signature(function, annotation_format=Format.FORWARDREF)
 
 
 def constraints(annotation: Any) -> list[Any]:

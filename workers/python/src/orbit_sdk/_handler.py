@@ -13,7 +13,7 @@ from functools import partial
 from types import SimpleNamespace
 from typing import Any, NamedTuple, get_args, get_type_hints
 
-from . import _failures, _json
+from . import _annotations, _failures, _json
 from ._agents import records
 from ._blobs.transfer import RETRYABLE_CODES, Blobs
 from ._context import CURRENT, Context
@@ -59,7 +59,7 @@ class Handler:
         target = target if inspect.isroutine(target) else type(target).__call__
         self.is_async = inspect.iscoroutinefunction(function) or inspect.iscoroutinefunction(target)
         self.needs_loop = self.is_async or bool(options.interceptors or options.blobs)
-        signature = inspect.signature(function)
+        signature = _annotations.signature(function)
         if not _accepts(signature, 2) and not _accepts(signature, 1):
             raise TypeError(f"a handler takes (input) or (input, ctx), but {function!r} takes {signature}")
         self._context_parameter = _context_parameter(signature, getattr(target, "__globals__", {}))

@@ -114,7 +114,7 @@ def replace_binary(value: Any, replace: Callable[[bytes], Any]) -> Any:
         return value
     if isinstance(value, _binary.Binary):
         return replace(bytes(value))
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         return {key: replace_binary(item, replace) for key, item in value.items()}
     if isinstance(value, list | tuple):
         return [replace_binary(item, replace) for item in value]
@@ -157,7 +157,7 @@ def encode(value: Any) -> bytes:
 
 def _with_text_keys(value: Any) -> Any:
     """Converts keys such as enums, dates and UUIDs, which `json` refuses."""
-    if isinstance(value, dict):
+    if isinstance(value, dict | frozendict):
         return _unique([(_key(key), _with_text_keys(item)) for key, item in value.items()])
     if isinstance(value, list | tuple):
         return [_with_text_keys(item) for item in value]
@@ -348,7 +348,7 @@ def _annotated(annotation: Any, known: dict[type, Decoder]) -> Decoder:
     try:
         validate = _pydantic(annotation)
     except TypeError:
-        # pydantic refuses some types that are readable here, such as typing.TypedDict before Python 3.12.
+        # pydantic refuses some types that are readable here.
         read, check = decoder(base, known), _pydantic(Annotated[Any, *constraints], from_json=False)
         return lambda value, path: check(read(value, path), path)
     if any(map(_annotations.converts, constraints)):

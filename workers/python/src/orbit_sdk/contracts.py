@@ -45,6 +45,7 @@ def generate(sources: Sequence[str]) -> str:
         json.dumps({"$defs": {name: _embed(schema, name) for name, schema in schemas.items()}}),
         input_file_type=generator.InputFileType.JsonSchema,
         output_model_type=generator.DataModelType.TypingTypedDict,
+        # Later targets write `type` statements, which need pydantic and would change the schemas of a function.
         target_python_version=generator.PythonVersion.PY_311,
         custom_file_header=HEADER,
         formatters=[Formatter.BUILTIN],

@@ -20,7 +20,7 @@ from psycopg.pq import ExecStatus
 from psycopg.pq.abc import PGresult
 from psycopg_pool import AsyncConnectionPool, ConnectionPool
 
-from . import _handler, _json
+from . import _annotations, _handler, _json
 from ._context import Context, current_context
 from ._errors import Failure
 from ._functions import hints
@@ -68,7 +68,7 @@ class Database:
 
     def _wrap(self, body: Callable[..., Any], kind: type[_Attempt], input_type: Any) -> Callable[[Any], Any]:
         pool = self._pool
-        signature = inspect.signature(body)
+        signature = _annotations.signature(body)
         if not _handler._accepts(signature, 2):
             raise TypeError(f"a body takes (input, tx), but {body!r} takes {signature}")
         if inspect.iscoroutinefunction(body) != isinstance(pool, AsyncConnectionPool):

@@ -13,7 +13,7 @@ from random import Random
 from typing import Any, NoReturn, Unpack, overload
 from uuid import UUID
 
-from .. import _failures, _json, _times
+from .. import _annotations, _failures, _json, _times
 from .._handler import Handler, _accepts
 from . import blocks, captured, detached, hints, journal, unwinding
 from .body_types import Body, Json, NotLambda, Plain, TakesContext, TakesInput, TakesNothing, Text
@@ -392,7 +392,7 @@ def _encode_input(input: Any) -> bytes:
 
 
 def _ignore_input(body: Callable[[], Any]) -> Callable[[Any], Any]:
-    if not inspect.isbuiltin(body) and not _accepts(inspect.signature(body), 0):
+    if not inspect.isbuiltin(body) and not _accepts(_annotations.signature(body), 0):
         raise TypeError("the body takes an input; pass it as the third argument")
 
     async def call(_: Any) -> Any:

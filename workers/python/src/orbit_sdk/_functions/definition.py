@@ -4,6 +4,7 @@ import inspect
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Literal, NotRequired, TypedDict
 
+from .. import _annotations
 from .._handler import Handler, Options, _accepts
 from . import hints, lint
 from .names import step_id
@@ -40,7 +41,7 @@ class Function[In, Out](Target[In, Out]):
         also_serves: Sequence[str],
         options: Options,
     ) -> None:
-        if not inspect.iscoroutinefunction(code) or not _accepts(inspect.signature(code), 2):
+        if not inspect.iscoroutinefunction(code) or not _accepts(_annotations.signature(code), 2):
             raise TypeError(f"a durable function is an `async def` that takes (input, ctx); got {code!r}")
         if isinstance(retired, str) or isinstance(also_serves, str):
             raise TypeError("retired and also_serves are lists of strings")

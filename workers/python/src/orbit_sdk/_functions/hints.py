@@ -6,17 +6,17 @@ from collections.abc import Awaitable, Callable, Coroutine
 from types import SimpleNamespace
 from typing import Any, get_args, get_origin, get_type_hints
 
-from .. import _json
+from .. import _annotations, _json
 
 
 def input_type(function: Callable[..., Any]) -> Any:
-    return _resolve(function, next(iter(inspect.signature(function).parameters.values())).annotation)
+    return _resolve(function, next(iter(_annotations.signature(function).parameters.values())).annotation)
 
 
 def output_type(function: Callable[..., Any]) -> Any:
     if inspect.isbuiltin(function):  # It may have no signature.
         return Any
-    hint = _resolve(function, inspect.signature(function).return_annotation)
+    hint = _resolve(function, _annotations.signature(function).return_annotation)
     origin = get_origin(hint)
     is_pending = origin is Awaitable or (isinstance(origin, type) and issubclass(origin, Coroutine))
     return get_args(hint)[-1] if is_pending else hint

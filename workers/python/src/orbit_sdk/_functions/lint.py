@@ -9,6 +9,7 @@ import sys
 import textwrap
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import LazyImportType
 from typing import Any
 
 # The module, its functions, and their replacement.
@@ -40,14 +41,17 @@ def check_source(function: Callable[..., Any]) -> None:
         return
     code = function.__code__
     local = {*code.co_varnames, *code.co_cellvars, *code.co_freevars}
+    calls = []
+    for call in (call for statement in definition.body for call in _calls(statement)):
+        root, *path = (text := ast.unparse(call.func)).split(".")
+        calls.append((call, text, None if root in local else lookup(function.__globals__.get(root), path)))
+    # The lookups above have loaded the modules of lazy imports.
     forbidden = [
         (lookup(sys.modules.get(module), name.split(".")), advice)
         for module, names, advice in FORBIDDEN
         for name in names.split()
     ]
-    for call in (call for statement in definition.body for call in _calls(statement)):
-        root, *path = (text := ast.unparse(call.func)).split(".")
-        called = None if root in local else lookup(function.__globals__.get(root), path)
+    for call, text, called in calls:
         for other, advice in forbidden:
             if called is not None and type(called) is type(other) and called == other:
                 source = f"{Path(code.co_filename).name}:{first_line + call.lineno - 1}"
@@ -64,6 +68,17 @@ def _calls(node: ast.AST) -> Iterator[ast.Call]:
 
 def lookup(value: Any, path: list[str]) -> Any:
     """Follows the attributes of modules and classes only, since those of other objects can have side effects."""
+    value = resolve_import(value)
     for name in path:
         value = getattr(value, name, None) if inspect.ismodule(value) or inspect.isclass(value) else None
     return value
+
+
+def resolve_import(value: Any) -> Any:
+    """The object behind a `lazy import`, so that no judgement depends on whether the code has used it yet."""
+    if type(value) is not LazyImportType:
+        return value
+    try:
+        return value.resolve()
+    except Exception:  # noqa: BLE001 - the code gets this error if it ever uses the name
+        return None

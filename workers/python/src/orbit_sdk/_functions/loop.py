@@ -204,7 +204,7 @@ class Task(asyncio.Task[Any]):
                 self._gathers.append(callback)
             if callback.__name__ in ("_on_completion", "_handle_completion"):
                 self.is_raced = self.is_watched = True
-            # Since Python 3.13, `as_completed` can yield the task itself.
+            # `as_completed` can yield the task itself.
             self.is_read |= callback.__name__ == "_handle_completion"
         elif module != __name__:
             self.is_read = True
@@ -221,7 +221,11 @@ class Task(asyncio.Task[Any]):
 
     def done(self) -> bool:
         is_done = self._replacement.done() if self._replacement else super().done()
-        self.is_read |= is_done
+        if is_done and (caller := sys._getframe(1)).f_code is asyncio.gather.__code__:
+            # `gather` calls the callback of a finished task itself, without `add_done_callback`.
+            self._gathers.append(caller.f_locals["_done_callback"])
+        else:
+            self.is_read |= is_done
         return is_done
 
     def cancelled(self) -> bool:
@@ -362,6 +366,9 @@ class Loop(EventLoop):  # type: ignore[misc]
 
     def run_until_blocked(self) -> None:
         outer = asyncio._get_running_loop()
+        # A thread has only one current task, whatever its loop.
+        if caller := asyncio.current_task(outer) if outer else None:
+            asyncio._leave_task(caller.get_loop(), caller)
         asyncio._set_running_loop(self)
         self.runs += 1
         try:
@@ -370,6 +377,8 @@ class Loop(EventLoop):  # type: ignore[misc]
                 self._cancel_tasks(self._closing.pop())
         finally:
             asyncio._set_running_loop(outer)
+            if caller:
+                asyncio._enter_task(caller.get_loop(), caller)
 
     def _run_ready(self) -> None:
         while self._ready:
@@ -448,6 +457,7 @@ class Loop(EventLoop):  # type: ignore[misc]
         return asyncio.Future(loop=self)
 
     def create_task(self, coroutine: Any, *, name: Any = None, context: Any = None, **_: Any) -> asyncio.Task[Any]:
+        """Ignores `eager_start`: a task must be in its scope before it runs."""
         context = contextvars.copy_context() if context is None else context
         if SCOPE not in context:
             context.run(SCOPE.set, SCOPE.get(self._root))
@@ -466,7 +476,7 @@ class Loop(EventLoop):  # type: ignore[misc]
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         if isinstance(error := context.get("exception"), Exception) and not self.is_silent:
-            # The garbage collector calls this. In Python 3.11, formatting a traceback there can break `ast.parse`.
+            # The garbage collector can call this at any point, so it formats no traceback.
             log.warning("in a durable function: %s: %r", context.get("message"), error)
 
     def is_running(self) -> bool:

@@ -13,6 +13,7 @@ from types import BuiltinFunctionType, CodeType, FunctionType, MethodType
 from typing import Any
 
 from .captured import IMMUTABLE, OPAQUE, UNSET, cells_of, content_of, frames_of, is_own, members_of
+from .lint import resolve_import
 
 # Code with more helpers counts as a change.
 MAX_HELPERS = 200
@@ -25,7 +26,9 @@ READERS = frozenset({"wait", "is_set", "done", "result", "keys", "values", "item
 WRITING_BUILTINS = (setattr, delattr, next, anext)
 STORES = ("STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_ATTR", "DELETE_SUBSCR")
 CALLS = ("CALL", "CALL_KW")
-LOADS = ("LOAD_GLOBAL", "LOAD_DEREF", "LOAD_FAST", "LOAD_FAST_CHECK", "LOAD_FAST_BORROW")
+ATTRIBUTE_LOADS = ("LOAD_ATTR", "LOAD_SUPER_ATTR")
+LOCAL_LOADS = ("LOAD_FAST", "LOAD_FAST_CHECK", "LOAD_FAST_BORROW")
+LOCAL_PAIR_LOADS = ("LOAD_FAST_LOAD_FAST", "LOAD_FAST_BORROW_LOAD_FAST_BORROW")
 
 
 def may_write_outside(body: object) -> bool:
@@ -122,8 +125,9 @@ class _Search:
                 self._methods.add(load.attributes[-1])
 
     def _visit_global(self, value: Any, attributes: Iterable[str]) -> None:
+        value = resolve_import(value)
         for name in attributes:
-            value = inspect.getattr_static(value, name, None)
+            value = resolve_import(inspect.getattr_static(value, name, None))
         while isinstance(value, functools.partial):
             value = value.func
         if isinstance(function := getattr(value, "__func__", value), (FunctionType, BuiltinFunctionType)):
@@ -188,20 +192,36 @@ def _scan(code: CodeType, outer: frozenset[str], summary: _Summary) -> None:
     instructions = (it for it in dis.get_instructions(code) if it.opname != "EXTENDED_ARG")
     load: _Load | None = None
     for it in _without_action_arguments(instructions):
-        if it.opname in ("LOAD_ATTR", "LOAD_METHOD"):
-            if load is None:
+        if it.opname in ATTRIBUTE_LOADS:
+            if load is None or it.opname == "LOAD_SUPER_ATTR":
                 summary.loads.append(load := _Load(None, False, []))
             load.attributes.append(it.argval)
             load.is_method_call = _is_method_call(it)
             load = None if load.is_method_call else load
             continue
         load = None
-        if it.opname in LOADS:
-            summary.loads.append(load := _Load(it.argval, it.opname == "LOAD_GLOBAL", []))
-        elif isinstance(it.argval, CodeType):
+        for name in _loaded_variables(it, code):
+            summary.loads.append(load := _Load(name, it.opname == "LOAD_GLOBAL", []))
+        if isinstance(it.argval, CodeType):
             _scan(it.argval, outer.intersection(it.argval.co_freevars), summary)
         summary.assigns_outside |= it.opname in ("STORE_DEREF", "DELETE_DEREF") and it.argval in outer
         summary.stores |= it.opname in STORES or (it.opname == "BINARY_OP" and it.argrepr.endswith("="))
+
+
+def _loaded_variables(it: dis.Instruction, code: CodeType) -> list[str]:
+    """The variables whose values an instruction loads. The compiler merges neighbouring loads and stores of locals."""
+    if it.opname in ("LOAD_GLOBAL", "LOAD_DEREF"):
+        return [it.argval]
+    if it.opname in LOCAL_LOADS:
+        names = [it.argval]
+    elif it.opname in LOCAL_PAIR_LOADS:
+        names = it.argval
+    elif it.opname == "STORE_FAST_LOAD_FAST":
+        names = it.argval[1:]
+    else:
+        return []
+    # These load the cell for the closure of an inner function, whose own code shows how it uses the value.
+    return [name for name in names if name not in code.co_cellvars and name not in code.co_freevars]
 
 
 def _without_action_arguments(instructions: Iterator[dis.Instruction]) -> Iterator[dis.Instruction]:
@@ -219,7 +239,7 @@ def _without_action_arguments(instructions: Iterator[dis.Instruction]) -> Iterat
 
 
 def _is_method_call(it: dis.Instruction) -> bool:
-    return it.opname == "LOAD_METHOD" or (it.opname == "LOAD_ATTR" and "NULL|self" in it.argrepr)
+    return it.opname in ATTRIBUTE_LOADS and "NULL|self" in it.argrepr
 
 
 def _span(instruction: dis.Instruction) -> tuple[tuple[int, int], tuple[int, int]]:

@@ -18,8 +18,7 @@ from .captured import is_own
 
 PASSIVE = frozenset({"wait_for_signal", "receive_signal", "sleep", "sleep_until", "now", "publish", "set_attributes"})
 STARTS = frozenset({"step", "start", "call", "send_signal", "reply", "scope", "repeat", "create_task", "ensure_future"})
-RETURNS = ("RETURN_VALUE", "RETURN_CONST")
-ENDS = (*RETURNS, "RAISE_VARARGS", "RERAISE")
+ENDS = ("RETURN_VALUE", "RAISE_VARARGS", "RERAISE")
 GOTOS = ("JUMP_FORWARD", "JUMP_BACKWARD", "JUMP_BACKWARD_NO_INTERRUPT")
 
 
@@ -42,7 +41,7 @@ def _rest(code: CodeType, offset: int, received_at: int | None) -> tuple[bool, f
     else:
         assigned = {name for index in flow.after(origin, {now}) for name in _names(flow.instructions[index], "STORE")}
     rest = flow.after(now, {origin})
-    is_left = any(index == origin or flow.instructions[index].opname in RETURNS for index in rest)
+    is_left = any(index == origin or flow.instructions[index].opname == "RETURN_VALUE" for index in rest)
     acts = is_left and any(flow.acts(index) for index in rest - {origin, now})
     return acts, frozenset(name for name in assigned if flow.reads(name, now, origin))
 
@@ -76,21 +75,21 @@ class _Flow:
         """True for the start of a step or task, and for an await of anything but a passive operation."""
         it = self.instructions[index]
         if it.opname != "GET_AWAITABLE":
-            return it.opname in ("LOAD_ATTR", "LOAD_METHOD") and it.argval in STARTS
+            return it.opname in ("LOAD_ATTR", "LOAD_SUPER_ATTR") and it.argval in STARTS
         operand = self.instructions[self.await_at(it.offset - 1) : index]
         return not any(isinstance(part.argval, str) and part.argval in PASSIVE for part in operand)
 
     def _successors(self, index: int) -> Iterator[int]:
         it = self.instructions[index]
-        if it.opcode in dis.hasjrel:
+        if it.opcode in dis.hasjump:
             yield self._indexes[it.argval]
         if it.opname not in (*ENDS, *GOTOS) and index + 1 < len(self.instructions):
             yield index + 1
 
 
 def _names(it: dis.Instruction, verb: str) -> list[str]:
-    """The variables that an instruction loads or stores. Since Python 3.13, one instruction can have two."""
-    if not any(kind in it.opname for kind in ("_FAST", "_DEREF", "_CLOSURE")):
+    """The variables that an instruction loads or stores. One instruction can have two."""
+    if "_FAST" not in it.opname and "_DEREF" not in it.opname:
         return []
     verbs = [word for word in it.opname.split("_") if word in ("LOAD", "STORE")]
     names = it.argval if isinstance(it.argval, tuple) else (it.argval,)

@@ -227,7 +227,7 @@ class Replay:
                 if not scope.is_closed or scope.has_returned:
                     await code(scope)
             except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the activation
-                # Outside the loop, this is the garbage collector. A traceback there breaks `ast.parse` in Python 3.11.
+                # Outside the loop, this is the garbage collector.
                 if self.loop.is_running() and not (scope.is_closed or self.failure or self.listeners.has_ended(scope)):
                     self.on_bug(error)
 

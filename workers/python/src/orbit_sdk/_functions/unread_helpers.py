@@ -24,6 +24,7 @@ if TYPE_CHECKING:
 
 PAUSES = ("await", "sleep", "sleep_until", "value")
 STORES = ("publish", "attributes")
+CONSTANT_LOADS = ("LOAD_CONST", "LOAD_COMMON_CONSTANT", "LOAD_SMALL_INT")
 
 
 @dataclass(eq=False)
@@ -112,4 +113,4 @@ class UnreadHelpers:
 def _returns_constants(code: CodeType) -> bool:
     pairs = pairwise(dis.get_instructions(code))
     returns = [(before, it) for before, it in pairs if it.opname == "RETURN_VALUE"]
-    return all(before.opname in ("LOAD_CONST", "LOAD_SMALL_INT") and not it.is_jump_target for before, it in returns)
+    return all(before.opname in CONSTANT_LOADS and not it.is_jump_target for before, it in returns)
