@@ -1,8 +1,8 @@
 # docker build -t orbit:0.10.0 .
 # The Rust and runtime images must be based on Debian. The runtime's release must be at least as new as the builder's.
-ARG NODE_IMAGE=docker.io/library/node:22-bookworm-slim
-ARG RUST_IMAGE=docker.io/library/rust:1.95.0-slim-bookworm
-ARG GO_IMAGE=docker.io/library/golang:1.26-bookworm
+ARG NODE_IMAGE=docker.io/library/node:26-bookworm-slim
+ARG RUST_IMAGE=docker.io/library/rust:1.100.1-slim-bookworm
+ARG GO_IMAGE=docker.io/library/golang:1.27-bookworm
 ARG RUNTIME_IMAGE=docker.io/library/debian:bookworm-slim
 
 FROM ${NODE_IMAGE} AS ui

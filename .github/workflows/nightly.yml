@@ -10,7 +10,7 @@ jobs:
   advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 20
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
@@ -26,7 +26,7 @@ jobs:
       matrix:
         part: [sim, chaos, power, kill, compat, roll, differential, properties, search, fuzz, sdk-packages]
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # The fault tests need network namespaces and loop devices.
       options: --init --privileged --volume /dev:/dev
     steps:

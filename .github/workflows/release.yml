@@ -13,7 +13,7 @@ jobs:
     needs: test
     runs-on: ubuntu-24.04
     timeout-minutes: 360
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     env:
       CARGO_TARGET_DIR: /tmp/target
     steps:

@@ -16,7 +16,7 @@ jobs:
   check:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
@@ -31,7 +31,7 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     timeout-minutes: 90
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     steps:
       - uses: actions/checkout@v5
         with:
@@ -59,7 +59,7 @@ jobs:
       matrix:
         lane: [compute, alone, faults, clients]
     container:
-      image: rust:1.95.0-bookworm
+      image: rust:1.100.1-bookworm
       # The fault tests need network namespaces and loop devices.
       options: --init --privileged --volume /dev:/dev
     steps:

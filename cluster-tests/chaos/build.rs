@@ -10,7 +10,8 @@ fn main() {
         println!("cargo::rerun-if-changed={source}");
     }
     let library = PathBuf::from(std::env::var_os("OUT_DIR").unwrap_or_default()).join("faults.so");
-    let status = Command::new("cc").args(["-O1", "-shared", "-fPIC", "-o"]).arg(&library).args(SOURCES).status();
+    let status =
+        Command::new("cc").args(["-std=gnu23", "-O1", "-shared", "-fPIC", "-o"]).arg(&library).args(SOURCES).status();
     assert!(status.is_ok_and(|status| status.success()), "cannot compile {SOURCES:?}; is a C compiler installed?");
     println!("cargo::rustc-env=ORBIT_FAULT_LIBRARY={}", library.display());
 }

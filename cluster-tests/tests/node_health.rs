@@ -49,7 +49,7 @@ impl Cluster {
         for node in &nodes {
             node.ready().await.unwrap();
         }
-        let http = reqwest::Client::builder().timeout(Duration::from_secs(5)).no_proxy().build().unwrap();
+        let http = orbit_harness::http_builder().timeout(Duration::from_secs(5)).build().unwrap();
         let mut cluster = Self { nodes, http, client };
         cluster.led([2, 2, 2]).await;
         let deployed = cluster.client.settle(&first, &Request::deploy(DOCUMENTS), PATIENCE).await.unwrap();

@@ -37,7 +37,7 @@ struct Api {
 
 impl Api {
     fn of(node: &Node) -> Self {
-        let http = Client::builder().timeout(PATIENCE).no_proxy().build().unwrap();
+        let http = orbit_harness::http_builder().timeout(PATIENCE).build().unwrap();
         Self { http, url: format!("http://{}/v1", node.at.http) }
     }
 

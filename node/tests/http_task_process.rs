@@ -74,6 +74,7 @@ async fn https_accepts_only_certificates_that_the_system_trusts() {
     let cert = certified.cert.der().clone();
     node.write("roots.pem", certified.cert.pem());
     let key = rustls::pki_types::PrivateKeyDer::try_from(certified.signing_key.serialize_der()).unwrap();
+    #[expect(deprecated, reason = "it is the provider that the node links")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = rustls::ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
     let config = config.with_no_client_auth().with_single_cert(vec![cert], key).unwrap();

@@ -45,7 +45,7 @@ async fn write(group: &Group<Real>, writers: u64, rows: u64) -> Duration {
             let (group, left) = (group.clone(), Arc::clone(&left));
             tokio::spawn(async move {
                 let value = "x".repeat(256);
-                while left.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1)).is_ok() {
+                while left.try_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1)).is_ok() {
                     group.propose(vec![put(&format!("w{writer}"), &value)]).await.unwrap();
                 }
             })

@@ -10,7 +10,7 @@ use orbit_raft::disk::{Disk, FatalHook};
 use orbit_raft::identity::Error;
 use orbit_raft::{Identity, Leadership, NodeId, RaftNode, Settings, Storage};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use uuid::Uuid;
 
 use crate::support;

@@ -14,7 +14,7 @@ use std::time::Duration;
 use orbit_raft::disk::{EXIT_STORAGE, Error, RocksDisk, RocksRole};
 use orbit_raft::{Group, GroupId, Parts, RaftNode, Settings};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::support;
 use crate::support::real::{Point, Real};
@@ -75,7 +75,7 @@ async fn node(parts: Parts<Real>) -> (RaftNode<Real>, Vec<Group<Real>>) {
 async fn write_forever(groups: Vec<Group<Real>>, life: u64) {
     let writers = groups.iter().flat_map(|group| (0..WRITERS).map(move |writer| (group.clone(), writer)));
     let writers = writers.map(|(group, writer)| async move {
-        for n in 0.. {
+        for n in 0..=u32::MAX {
             let id = format!("{}.{life}.{writer}.{n}", group.id());
             match group.propose(vec![put(&id, &id)]).await {
                 Ok(_) => println!("\nack {id}"),

@@ -12,7 +12,7 @@ use openraft_rt::deterministic_rng::DeterministicRng;
 use orbit_raft::disk::FatalHook;
 use orbit_raft::{Group, Leadership, NodeId, Settings, Term};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 
 use crate::sim;
 use crate::sim::{Disks, NODES, Runtime, SimClock, Simulated, serve, start};

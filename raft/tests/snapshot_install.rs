@@ -12,7 +12,7 @@ use orbit_raft::network::GrpcPeerService;
 use orbit_raft::state_store::StateHash;
 use orbit_raft::{NodeId, RaftNode, Settings, Storage};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::TcpListener;

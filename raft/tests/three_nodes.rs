@@ -280,7 +280,7 @@ async fn replicas_capture_the_same_state_at_a_barrier() {
         .map(|writer| {
             let (group, written) = (leader.clone(), Arc::clone(&written));
             tokio::spawn(async move {
-                for n in 0_u64.. {
+                for n in 0..=u64::MAX {
                     group.propose(vec![put(&format!("k{writer}.{}", n % 10), &n.to_string())]).await.unwrap();
                     written.fetch_add(1, Ordering::Relaxed);
                 }

@@ -48,7 +48,7 @@ fn fall_back(error: Box<dyn Error>) -> Result<PathBuf> {
     if variable("ORBIT_BUNDLE_REQUIRED").is_some() {
         return Err(error);
     }
-    println!("cargo::warning=building without the web UI, which needs Node.js 20.19, 22.12 or later: {error}");
+    println!("cargo::warning=building without the web UI, which needs Node.js 26 or later: {error}");
     Ok(watch("fallback".into()))
 }
 

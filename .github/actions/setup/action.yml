@@ -14,6 +14,16 @@ runs:
       with:
         micromamba-binary-path: /usr/local/bin/micromamba
         init-shell: none
+    # Debian's own versions are too old.
+    - run: |
+        micromamba create --yes --quiet --prefix /opt/toolchains --override-channels --channel conda-forge \
+          gcc=16 gxx=16 nodejs=26 openjdk=25 python=3.15
+        echo /opt/toolchains/bin >>"$GITHUB_PATH"
+      shell: bash
+    - uses: actions/setup-go@v6
+      with:
+        go-version-file: workers/go/go.mod
+        cache: false
     # Test binaries contain their paths, so all jobs use the same ones.
     - run: echo ORBIT_CACHE=/var/cache/orbit >>"$GITHUB_ENV"
       shell: bash

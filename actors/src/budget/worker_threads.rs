@@ -44,7 +44,7 @@ impl WorkerThreads {
         let Some(runtime) = multi_thread_runtime() else { return decide() };
         let places = runtime.metrics().num_workers() / 2;
         let occupy = |occupied: usize| (occupied < places).then_some(occupied + 1);
-        if self.occupied.fetch_update(Ordering::Relaxed, Ordering::Relaxed, occupy).is_err() {
+        if self.occupied.try_update(Ordering::Relaxed, Ordering::Relaxed, occupy).is_err() {
             return block_in_place(decide);
         }
         let _occupation = Occupation(&self.occupied);

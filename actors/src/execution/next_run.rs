@@ -78,7 +78,7 @@ impl ExecutionActorState {
                 break;
             }
         }
-        loaded.pending_start = Some(start).filter(|_| !loaded.begun);
+        loaded.pending_start = (!loaded.begun).then_some(start);
     }
 }
 

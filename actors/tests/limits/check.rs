@@ -145,7 +145,7 @@ async fn check_accepts_permits_that_change_hands_and_tasks_that_are_stopping() {
     setup.take("stopping").await;
     setup.node.cancel("stopping", "", true).await.unwrap();
     let load = async {
-        for number in 0.. {
+        for number in 0..=u32::MAX {
             setup.start("fan", &format!("fan{number}"), r#"{"n": 3}"#).await;
             setup.complete(&poll(&setup.node, &setup.worker).await).await;
         }

@@ -79,7 +79,7 @@ impl Cluster {
         let shared = Arc::new(Shared::new(recorder, None));
         shared.at.send_replace(nodes.iter().map(Node::addresses).collect());
         // Disable pooling, because a pooled connection can outlive its node.
-        let http = reqwest::Client::builder().no_proxy().pool_max_idle_per_host(0).timeout(REQUEST_TIMEOUT).build();
+        let http = orbit_harness::http_builder().pool_max_idle_per_host(0).timeout(REQUEST_TIMEOUT).build();
         let http = http.map_err(|error| Error::Harness(error.to_string()))?;
         let version = if schedule.upgrades() { Version::Previous } else { Version::Current };
         let versions = Mutex::new(names.into_iter().map(|name| (name, version)).collect());

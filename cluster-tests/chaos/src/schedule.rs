@@ -90,7 +90,7 @@ impl Schedule {
         let first = (seed / 2 % eligible.len() as u64) as usize * SINGLES + if nodes >= 5 { SINGLES } else { 0 };
         let singles = eligible.iter().cycle().skip(first).take(SINGLES);
         let mut phases: Vec<_> = singles.map(|nemesis| Phase(vec![nemesis])).collect();
-        let draws = std::iter::repeat_with(|| Phase::new(eligible.choose_multiple(&mut random, 2).copied().collect()));
+        let draws = std::iter::repeat_with(|| Phase::new(eligible.sample(&mut random, 2).copied().collect()));
         phases.extend(draws.flatten().take(PAIRS));
         phases.shuffle(&mut random);
         // Upgrade first: the cluster starts on the previous release, and the other faults should test the current one.

@@ -141,7 +141,7 @@ impl Client {
     ///
     /// The HTTP client cannot be built.
     pub fn patient(recorder: &Arc<Recorder>, answer_time_max: Duration) -> Result<Self, Error> {
-        let http = reqwest::Client::builder().timeout(answer_time_max).connect_timeout(CONNECT_TIME_MAX).no_proxy();
+        let http = http_builder().timeout(answer_time_max).connect_timeout(CONNECT_TIME_MAX);
         let http = http.build().map_err(|error| Error::system("an HTTP client")(std::io::Error::other(error)))?;
         Ok(Self { recorder: Arc::clone(recorder), transport: Transport::Real(http), process: None })
     }
@@ -291,6 +291,15 @@ fn outcome(status: u16, bytes: &[u8]) -> Outcome {
         (500.., code) => Outcome::Unknown(code.map_or_else(|| format!("HTTP {status}"), ToOwned::to_owned)),
         _ => Outcome::Answered { status, output },
     }
+}
+
+/// An HTTP client for plain connections to nodes. It uses no proxy.
+pub fn http_builder() -> reqwest::ClientBuilder {
+    // reqwest needs a provider even without TLS. This fails only if the process already has one.
+    #[expect(deprecated, reason = "it is the provider that the node links")]
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    #[allow(clippy::disallowed_methods, reason = "this is the replacement")]
+    reqwest::Client::builder().tls_certs_only([]).no_proxy()
 }
 
 #[cfg(test)]

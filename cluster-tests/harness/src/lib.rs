@@ -76,7 +76,7 @@ pub mod worker;
 pub mod world;
 
 pub use addresses::Addresses;
-pub use client::{Client, Request};
+pub use client::{Client, Request, http_builder};
 pub use config::Config;
 pub use dial::Dial;
 pub use disk::{Disk, MountedDisk};

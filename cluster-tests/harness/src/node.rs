@@ -195,7 +195,7 @@ impl Node {
     pub async fn ready(&self) -> Result<(), Error> {
         let process = self.process()?;
         let url = format!("http://{}/readyz", self.addresses().health);
-        let http = reqwest::Client::builder().timeout(Duration::from_secs(2)).no_proxy().build();
+        let http = crate::http_builder().timeout(Duration::from_secs(2)).build();
         let http = http.map_err(|error| self.not_ready(error.to_string()))?;
         let answers = async {
             let mut ask = interval(POLL_INTERVAL);

@@ -32,7 +32,8 @@ fn paused_node_responds_only_after_it_resumes() {
         node.ready().await.unwrap();
         node.stop().unwrap();
         assert_eq!(state(&node), 'T');
-        let asked = tokio::spawn(reqwest::get(format!("http://{}/livez", node.addresses().health)));
+        let http = orbit_harness::http_builder().build().unwrap();
+        let asked = tokio::spawn(http.get(format!("http://{}/livez", node.addresses().health)).send());
         // This sleep is not a race: a paused node cannot respond, no matter when the request arrives.
         tokio::time::sleep(Duration::from_millis(300)).await;
         assert!(!asked.is_finished(), "a stopped process answered");

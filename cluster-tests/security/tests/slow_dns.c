@@ -5,12 +5,11 @@
 #include <netdb.h>
 #include <unistd.h>
 
-int getaddrinfo(const char *name, const char *service, const struct addrinfo *hints, struct addrinfo **result) {
-    (void)name;
+int getaddrinfo(const char *, const char *service, const struct addrinfo *hints, struct addrinfo **result) {
     usleep(1500000);
     if (access("dns-down", F_OK) == 0) {
         return EAI_AGAIN;
     }
-    __typeof__(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
+    typeof(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
     return real("127.0.0.1", service, hints, result);
 }

@@ -7,13 +7,13 @@
 #include <time.h>
 
 static uint64_t state;
-static int seeded;
+static bool seeded;
 
-static uint64_t next(void) {
+static uint64_t next() {
     if (!seeded) {
         const char *seed = getenv("ORBIT_SIM_SEED");
-        state = seed ? strtoull(seed, NULL, 10) : 0;
-        seeded = 1;
+        state = seed ? strtoull(seed, nullptr, 10) : 0;
+        seeded = true;
     }
     uint64_t z = state += 0x9e3779b97f4a7c15u;
     z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9u;
@@ -21,8 +21,7 @@ static uint64_t next(void) {
     return z ^ (z >> 31);
 }
 
-ssize_t getrandom(void *to, size_t length, unsigned flags) {
-    (void)flags;
+ssize_t getrandom(void *to, size_t length, [[maybe_unused]] unsigned flags) {
     uint64_t bits = 0;
     for (size_t at = 0; at < length; at++) {
         if (at % 8 == 0) bits = next();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use orbit_harness::load::schedules;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 
 use crate::backup::BackupPlan;

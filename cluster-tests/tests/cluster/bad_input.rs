@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use orbit_harness::{Client, Config, Outcome, Request};
 use rand::rngs::SmallRng;
-use rand::{RngCore, SeedableRng};
+use rand::{Rng, SeedableRng};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;

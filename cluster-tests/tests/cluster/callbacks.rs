@@ -37,7 +37,7 @@ async fn post(scene: &Scene<'_>, route: &str, body: Value) -> Value {
 async fn deliver(node: &Node, webhook: &str, part: u8) {
     let body = json!({"order": ID, "part": part}).to_string();
     let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SECRET.as_bytes()), body.as_bytes());
-    let http = reqwest::Client::builder().no_proxy().build().unwrap();
+    let http = orbit_harness::http_builder().build().unwrap();
     until("the delivery is acknowledged", async || {
         let request = http
             .post(format!("http://{}/hooks/{webhook}", node.addresses().http))

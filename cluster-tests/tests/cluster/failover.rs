@@ -18,7 +18,7 @@ use orbit_cluster_tests::History;
 use orbit_harness::{Node, Request, binary};
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::time::{Duration, sleep};

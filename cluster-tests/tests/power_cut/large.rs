@@ -13,7 +13,7 @@ use orbit_cluster_tests::ledger::{Ledger, Start};
 use orbit_cluster_tests::{Event, History, check_generic};
 use rand::distr::{Alphanumeric, SampleString};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
@@ -41,7 +41,7 @@ pub struct LargeLoad {
 
 impl LargeLoad {
     pub fn new(shared: &Arc<Shared>, random: &mut SmallRng) -> Arc<Self> {
-        let http = reqwest::Client::builder().timeout(Duration::from_secs(30)).no_proxy().build().unwrap();
+        let http = orbit_harness::http_builder().timeout(Duration::from_secs(30)).build().unwrap();
         let text = Alphanumeric.sample_string(random, *INPUT_BYTES.end());
         Arc::new(Self { shared: Arc::clone(shared), http, text, ledger: Mutex::default() })
     }

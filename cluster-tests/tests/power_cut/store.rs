@@ -7,7 +7,7 @@ use orbit_harness::power::{self, DamagedFile};
 use orbit_harness::{Disk, Launch, Node, World};
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::time::Instant;
 
 use super::large::{self, LargeLoad};

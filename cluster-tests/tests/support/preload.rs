@@ -7,7 +7,8 @@ use std::process::Command;
 pub fn compile(name: &str, dir: &Path) -> PathBuf {
     let source = format!("{}/tests/support/{name}.c", env!("CARGO_MANIFEST_DIR"));
     let library = dir.join(format!("{name}.so"));
-    let built = Command::new("cc").args(["-O1", "-shared", "-fPIC", "-o"]).arg(&library).arg(&source).status();
+    let built =
+        Command::new("cc").args(["-std=gnu23", "-O1", "-shared", "-fPIC", "-o"]).arg(&library).arg(&source).status();
     assert!(built.unwrap().success(), "{source} does not compile");
     library
 }

@@ -14,7 +14,7 @@
 static const size_t LARGE_READ_BYTES = 32 * 1024;
 
 /* Compactions read large blocks too. */
-static int is_rocksdb_thread(void) {
+static bool is_rocksdb_thread() {
     char name[16] = "";
     prctl(PR_GET_NAME, name);
     return strncmp(name, "rocksdb", strlen("rocksdb")) == 0;

@@ -12,13 +12,13 @@
 
 static const volatile int64_t *ahead;
 
-static const volatile int64_t *find(void) {
+static const volatile int64_t *find() {
     const char *path = getenv("ORBIT_TEST_CLOCK");
     int file = path ? open(path, O_RDONLY | O_CLOEXEC) : -1;
-    if (file < 0) return NULL;
-    void *mapped = mmap(NULL, sizeof *ahead, PROT_READ, MAP_SHARED, file, 0);
+    if (file < 0) return nullptr;
+    void *mapped = mmap(nullptr, sizeof *ahead, PROT_READ, MAP_SHARED, file, 0);
     close(file);
-    return mapped == MAP_FAILED ? NULL : mapped;
+    return mapped == MAP_FAILED ? nullptr : mapped;
 }
 
 int clock_gettime(clockid_t clock, struct timespec *now) {

@@ -14,7 +14,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use orbit_server::internal::{
-    ClientFiles, GRPC_PORT_HEADER, RETRY_AGE_HEADER, Resolver, USER_AGENT, WARNING_HEADER, Watched, with_advice,
+    ClientFiles, GRPC_PORT_HEADER, RETRY_AGE_HEADER, Resolver, USER_AGENT, WARNING_HEADER, Watched, http_builder,
+    with_advice,
 };
 use reqwest::Url;
 use serde::de::DeserializeOwned;
@@ -80,9 +81,9 @@ impl Response {
 
 fn http_client(tls: Option<&ClientFiles>) -> Result<reqwest::Client, String> {
     // Ignore the proxy environment variables, which are meant for external hosts and not for Orbit nodes.
-    let mut http = reqwest::Client::builder().no_proxy().user_agent(USER_AGENT);
+    let mut http = http_builder().no_proxy().user_agent(USER_AGENT);
     if let Some(tls) = tls {
-        http = http.use_preconfigured_tls(tls.load()?);
+        http = http.tls_backend_preconfigured(tls.load()?);
     }
     http.dns_resolver(Arc::new(Resolver::default())).connect_timeout(CONNECT).build().map_err(|error| error.to_string())
 }

@@ -34,7 +34,7 @@ mod tests {
     use std::ops::ControlFlow;
 
     use rand::rngs::SmallRng;
-    use rand::{Rng, SeedableRng};
+    use rand::{RngExt, SeedableRng};
 
     use super::*;
     use crate::disk::{Batch, Disk, RocksDisk, RocksRole, View};

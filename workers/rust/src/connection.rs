@@ -172,7 +172,7 @@ mod tests {
 
     #[test]
     fn a_transport_error_names_the_proxy_without_its_credentials() {
-        let matcher = Matcher::builder().all("http://ann:secret@127.0.0.1:3128").build();
+        let matcher = Matcher::builder().all("http://ann:secret@127.0.0.1:3128").build_strict().unwrap();
         let mut node = Connection::new("").node("127.0.0.1:1").unwrap();
         node.proxy = matcher.intercept(node.endpoint.uri());
         let text = node.error(&Status::unavailable("refused")).to_string();

@@ -242,7 +242,7 @@ impl Validation<'_> {
         for branch in branches {
             let distance = self.distance(*branch, instance)?;
             if distance <= closest.0 {
-                closest = (distance, Some(*branch).filter(|_| distance < closest.0));
+                closest = (distance, (distance < closest.0).then_some(*branch));
             }
         }
         Ok(closest)

@@ -152,6 +152,18 @@ fn yaml_core_schema_reads_yes_and_on_as_strings() {
     assert_eq!(*json, wanted);
 }
 
+/// Releases accept these, although the YAML specification reads them otherwise.
+#[test]
+fn yaml_of_released_documents_keeps_its_meaning() {
+    for (source, wanted) in [
+        ("a: {op: >=}", serde_json::json!({"op": ">="})),
+        ("a:\n  - \"x\n  y\"\n", serde_json::json!(["x y"])),
+        ("a: |\n  x\n  ", serde_json::json!("x\n\n")),
+    ] {
+        assert_eq!(plain(source)[0]["a"], wanted, "{source}");
+    }
+}
+
 #[test]
 fn yaml_keys_may_have_anchors_and_tags() {
     let json = &plain("&k name: 1\n!!str 2: *k\n!!str yes: {*k : 3}\n&n 4: *n\n")[0];

@@ -6,7 +6,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use futures::future::try_join_all;
 use orbit_harness::{Cut, Node};
-use rand::Rng;
+use rand::RngExt;
 
 use super::{Chooser, Context, Family, Fault, Nemesis, Outage, Requirement, datagrams};
 use crate::error::Result;

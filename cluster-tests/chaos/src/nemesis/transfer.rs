@@ -7,7 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use orbit_harness::Node;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 

@@ -11,7 +11,7 @@ use futures::future::{join, join_all};
 use orbit_harness::load::{RetryingClient, Shared, caller};
 use orbit_harness::{Addresses, Client, Outcome, Request};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use orbit_cluster_tests::ledger::Start;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 use tokio::time::sleep;

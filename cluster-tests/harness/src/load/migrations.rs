@@ -11,7 +11,7 @@ use futures::future::join_all;
 use orbit_cluster_tests::ledger::Start;
 use orbit_cluster_tests::migration::{self, AnnotatedRun, Requested};
 use orbit_cluster_tests::{Event, History};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 use tokio::time::sleep;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use random_documents::Tape;
 pub use random_documents::sizes::DOCUMENT;

@@ -14,7 +14,7 @@
 //! ```
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use rustix::process::Signal;
 
 use crate::{Error, Node};

@@ -42,7 +42,7 @@ struct Poll {
 
 pub(super) async fn run(worker: Worker, notebook: Arc<Notebook>, mut nodes: Nodes) {
     let (tasks, mut finished) = ActiveTasks::new(worker, notebook);
-    let http = Client::builder().connect_timeout(SILENCE_MAX).no_proxy().build();
+    let http = crate::http_builder().connect_timeout(SILENCE_MAX).build();
     let http = match http {
         Ok(http) => http,
         Err(error) => return tasks.notebook.surprise(format!("no HTTP client: {error}")),

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use orbit_actors::internal::{BackupSettings, BackupStore, DEFAULT_TARGET};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde::{Deserialize, Serialize};
 

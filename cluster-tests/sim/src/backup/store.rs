@@ -10,7 +10,7 @@ use futures::future::BoxFuture;
 use orbit_actors::error::Result;
 use orbit_actors::internal::{BackupFault, BackupStore};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use tokio::time::sleep;
 
 use crate::machine::lock;

@@ -18,7 +18,7 @@
 //! - [`features`]: the pairs of features that met in an order.
 
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 
 use crate::Plan;

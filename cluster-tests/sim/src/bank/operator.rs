@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use orbit_harness::Request;
 use orbit_harness::load::RetryingClient;
-use rand::Rng;
+use rand::RngExt;
 use rand::seq::IndexedRandom;
 use serde_json::{Value, json};
 use tokio::time::sleep;

@@ -13,7 +13,7 @@ use orbit_harness::load::migrations::{Definitions, annotate};
 use orbit_harness::load::{Response, RetryingClient, Shared};
 use rand::rngs::SmallRng;
 use rand::seq::{IndexedRandom, SliceRandom};
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use ring::hmac;
 use serde_json::{Value, json};
 use tokio::time::sleep;

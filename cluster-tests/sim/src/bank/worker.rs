@@ -7,7 +7,7 @@ use orbit_cluster_tests::history::TaskToken;
 use orbit_harness::load::{RetryingClient, Shared};
 use orbit_harness::worker::Plan as Behaviour;
 use orbit_harness::{Job, Request, Worker};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -14,7 +14,7 @@ use orbit_actors::internal::Catalog;
 use orbit_harness::Request;
 use orbit_harness::load::{RetryingClient, Shared};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 

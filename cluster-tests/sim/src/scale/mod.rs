@@ -10,7 +10,7 @@ use std::time::Duration;
 use orbit_cluster_tests::History;
 use orbit_harness::load::{RetryingClient, Shared, caller};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::task::JoinSet;

@@ -13,7 +13,7 @@ use orbit_cluster_tests::ledger::{Ledger, Received};
 use orbit_harness::load::{RetryingClient, contest};
 use orbit_harness::{NodeOptions, Plan, Request, Worker};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};

@@ -78,7 +78,7 @@ impl KeySource {
 
 impl Fetcher {
     fn new(url: &Url, options: &IssuerOptions, tls: &ClientFiles) -> Result<Self, String> {
-        let http = net::http_client(url).use_preconfigured_tls(tls.load()?).https_only(!net::is_loopback(url));
+        let http = net::http_client(url).tls_backend_preconfigured(tls.load()?).https_only(!net::is_loopback(url));
         let http = http.timeout(FETCH_TIME_MAX).build().map_err(|error| causes(&error))?;
         let read_token = |path: &std::path::PathBuf| match read_text(path)?.trim() {
             token if !token.is_empty() && token.bytes().all(|byte| byte.is_ascii_graphic()) => Ok(token.to_owned()),

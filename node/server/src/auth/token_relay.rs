@@ -50,7 +50,8 @@ impl TokenRelay {
         let files = [tls.paths(), vec![Some(file.clone())]].concat();
         let load = move || {
             let secret = Some(read_text(&file)?.trim().to_owned()).filter(|secret| !secret.is_empty());
-            let http = net::http_client(&url).use_preconfigured_tls(tls.load()?).https_only(!net::is_loopback(&url));
+            let http =
+                net::http_client(&url).tls_backend_preconfigured(tls.load()?).https_only(!net::is_loopback(&url));
             let http = http.redirect(reqwest::redirect::Policy::none()).timeout(REQUEST_TIME_MAX);
             Ok(Self {
                 http: http.build().map_err(|error| causes(&error))?,
@@ -149,7 +150,7 @@ mod tests {
         tokio::spawn(axum::serve(listener, issuer).into_future());
         let tls = ClientFiles { ca: None, identity: None }.load().unwrap();
         let relay = TokenRelay {
-            http: net::http_client(&base).use_preconfigured_tls(tls).build().unwrap(),
+            http: net::http_client(&base).tls_backend_preconfigured(tls).build().unwrap(),
             discovery_url: base,
             endpoint: OnceCell::new(),
             client_id: "ui".to_owned(),

@@ -136,7 +136,8 @@ struct Connector {
 impl HttpConnector for Connector {
     fn connect(&self, options: &ClientOptions) -> object_store::Result<HttpClient> {
         let allows_http = options.get_config_value(&ClientConfigKey::AllowHttp).is_some_and(|value| value == "true");
-        let client = net::http_client(&self.endpoint).use_preconfigured_tls(self.tls.clone()).https_only(!allows_http);
+        let client =
+            net::http_client(&self.endpoint).tls_backend_preconfigured(self.tls.clone()).https_only(!allows_http);
         let client = client.redirect(reqwest::redirect::Policy::none());
         let client = client.connect_timeout(CONNECT_TIME_MAX).timeout(REQUEST_TIME_MAX).build();
         let failed = |error: reqwest::Error| object_store::Error::Generic { store: "S3", source: error.into() };

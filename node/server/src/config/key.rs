@@ -251,7 +251,7 @@ pub(super) const GENERAL_KEYS: &[Key<NodeConfig>] = &[
         default: "",
         help: "Directory of secrets that orbit.http.request may send in headers, one file per secret",
         set: |config, text| {
-            config.http_task_secrets_dir = Some(PathBuf::from(text)).filter(|_| !text.is_empty());
+            config.http_task_secrets_dir = (!text.is_empty()).then(|| PathBuf::from(text));
             Ok(())
         },
     },

@@ -14,10 +14,20 @@ use url::{Host, Url};
 
 pub const USER_AGENT: &str = concat!("orbit/", env!("CARGO_PKG_VERSION"));
 
+/// An HTTP client that trusts no certificate until it gets a TLS configuration.
+///
+/// Without this, reqwest panics for lack of a cryptography provider, and reads the system's roots even for plain HTTP.
+pub fn http_builder() -> reqwest::ClientBuilder {
+    // This fails only if the process already has a provider.
+    let _ = Arc::unwrap_or_clone(crate::tls::provider()).install_default();
+    #[allow(clippy::disallowed_methods, reason = "this is the replacement")]
+    reqwest::Client::builder().tls_certs_only([])
+}
+
 /// An HTTP client with Orbit's user agent and DNS resolver. It honours the proxy environment variables, unless `url` is
 /// on loopback.
 pub(crate) fn http_client(url: &Url) -> reqwest::ClientBuilder {
-    let client = reqwest::Client::builder().user_agent(USER_AGENT);
+    let client = http_builder().user_agent(USER_AGENT);
     let client = client.dns_resolver(Arc::new(resolver::Resolver::default()));
     if is_loopback(url) { client.no_proxy() } else { client }
 }

@@ -87,7 +87,7 @@ impl Transport {
         } else {
             let client = net::http_client(&target.url).redirect(reqwest::redirect::Policy::none());
             // Configure TLS even for an `http` endpoint, because its proxy may use TLS.
-            let client = client.use_preconfigured_tls(tls.map_or_else(|| target.tls.load(), Ok)?);
+            let client = client.tls_backend_preconfigured(tls.map_or_else(|| target.tls.load(), Ok)?);
             Client::Http(client.build().map_err(|error| causes(&error))?)
         };
         Ok(Self { client, headers })

@@ -14,7 +14,7 @@ use rustls::client::danger::ServerCertVerifier;
 use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::danger::ClientCertVerifier;
-use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::server::{ClientCertVerifierBuilder, ParsedCertificate, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use x509_parser::extensions::GeneralName;
 use x509_parser::parse_x509_certificate;
@@ -89,9 +89,8 @@ impl Certificates {
         }
         // Without a CA, trust only the node's own certificate. A standalone node has no peers, so it needs no CA.
         let ca = ca.map_or_else(|| pem::roots(&files.cert, &identity.chain()[..1]), Ok)?;
-        let peers =
-            WebPkiClientVerifier::builder(ca.clone().into()).build().map_err(|error| format!("tls.ca: {error}"))?;
-        let clients = client_ca.map(|ca| WebPkiClientVerifier::builder(ca.into()).allow_unauthenticated().build());
+        let peers = client_verifier(ca.clone()).build().map_err(|error| format!("tls.ca: {error}"))?;
+        let clients = client_ca.map(|ca| client_verifier(ca).allow_unauthenticated().build());
         let clients = clients.transpose().map_err(|error| format!("auth.client_ca: {error}"))?;
         Ok(Self {
             api: server_config(&identity, clients.clone().unwrap_or_else(WebPkiClientVerifier::no_client_auth)),
@@ -129,19 +128,19 @@ impl Certificates {
 /// Verifies this node's own certificate chain in the same way that its peers will.
 fn check_node(chain: &Chain, ca: &RootCertStore, name: &ServerName<'_>) -> Result<(), Box<dyn std::error::Error>> {
     let (leaf, rest) = chain.split_first().ok_or("the chain is empty")?;
-    WebPkiServerVerifier::builder(ca.clone().into()).build()?.verify_server_cert(
-        leaf,
-        rest,
-        name,
-        &[],
-        UnixTime::now(),
-    )?;
-    WebPkiClientVerifier::builder(ca.clone().into()).build()?.verify_client_cert(leaf, rest, UnixTime::now())?;
+    let verifier = WebPkiServerVerifier::builder_with_provider(ca.clone().into(), super::provider()).build()?;
+    verifier.verify_server_cert(leaf, rest, name, &[], UnixTime::now())?;
+    client_verifier(ca.clone()).build()?.verify_client_cert(leaf, rest, UnixTime::now())?;
     Ok(())
 }
 
+fn client_verifier(ca: RootCertStore) -> ClientCertVerifierBuilder {
+    WebPkiClientVerifier::builder_with_provider(ca.into(), super::provider())
+}
+
 fn server_config(identity: &Identity, clients: Arc<dyn ClientCertVerifier>) -> Arc<ServerConfig> {
-    let mut config = ServerConfig::builder().with_client_cert_verifier(clients).with_cert_resolver(identity.resolver());
+    let config = super::with_versions(ServerConfig::builder_with_provider(super::provider()));
+    let mut config = config.with_client_cert_verifier(clients).with_cert_resolver(identity.resolver());
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
     // Disable session resumption, because a resumed session would skip the expiry check of the client certificate.
     config.session_storage = Arc::new(rustls::server::NoServerSessionStorage {});

@@ -6,7 +6,7 @@ use rustls::{ClientConfig, RootCertStore};
 use tonic::transport::{Certificate, ClientTlsConfig};
 
 use super::identity::Identity;
-use super::pem;
+use super::{pem, provider, with_versions};
 
 /// The PEM files of a client. The default trusts the system's CAs and has no certificate.
 #[derive(Clone, Debug, Default)]
@@ -42,7 +42,7 @@ impl ClientFiles {
 }
 
 pub(super) fn config(roots: RootCertStore, identity: Option<&Identity>) -> ClientConfig {
-    let config = ClientConfig::builder().with_root_certificates(roots);
+    let config = with_versions(ClientConfig::builder_with_provider(provider())).with_root_certificates(roots);
     match identity {
         Some(identity) => config.with_client_cert_resolver(identity.resolver()),
         None => config.with_no_client_auth(),

@@ -5,7 +5,11 @@
 //! - `certificates`: the TLS configuration of a node, and its expiry
 //! - [`dev`]: creates a test CA and certificates
 
+use std::sync::Arc;
+
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
+use rustls::{ConfigBuilder, ConfigSide, WantsVerifier, WantsVersions};
 
 mod certificates;
 mod client;
@@ -32,6 +36,18 @@ const ADVICE: [(&str, &str); 3] = [
     ),
     ("not valid for any names", "the common name is ignored; issue the certificate again with a subjectAltName"),
 ];
+
+/// The cryptography of all TLS connections.
+#[expect(deprecated, reason = "ring has no post-quantum key exchange, but Orbit links only one cryptography library")]
+pub(crate) fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
+/// Enables TLS 1.2 and 1.3.
+fn with_versions<S: ConfigSide>(config: ConfigBuilder<S, WantsVersions>) -> ConfigBuilder<S, WantsVerifier> {
+    #[expect(clippy::expect_used, reason = "it fails only for a provider without cipher suites or key exchanges")]
+    config.with_safe_default_protocol_versions().expect("the provider supports the default versions")
+}
 
 /// Adds the cause and the fix to an error about a common mistake in a certificate.
 pub fn with_advice(error: impl ToString) -> String {

@@ -32,7 +32,7 @@ pub(crate) fn lines(headings: &[&str], rows: Vec<Vec<String>>) -> Vec<String> {
     let longest = |column: usize| if column + 1 == headings.len() { LAST_MAX } else { CELL_MAX };
     let pick = |row: &[String]| used.iter().map(|&column| cut(&row[column], longest(column))).collect::<Vec<_>>();
     let mut table = Table::new();
-    table.load_preset(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
+    table.load_style(presets::NOTHING).set_content_arrangement(ContentArrangement::Disabled);
     table.set_header(used.iter().map(|&column| headings[column]));
     table.add_rows(rows.iter().map(|row| pick(row)));
     for column in table.column_iter_mut() {

@@ -21,7 +21,7 @@ pub(super) fn sha256(arguments: &[Value], meter: &mut Meter) -> Result<Value, Ev
     let text = text_in(arguments, 0, "sha256")?;
     meter.steps(1)?;
     meter.bytes(text.len())?;
-    Ok(Value::from(format!("{:x}", Sha256::digest(text))))
+    Ok(Value::from(hex::encode(Sha256::digest(text))))
 }
 
 /// Parses a duration into milliseconds.

@@ -14,7 +14,7 @@ use std::time::Duration;
 use orbit_cluster_tests::Fault;
 use orbit_cluster_tests::ledger::Start;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 
 use super::{RetryingClient, Shared};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use orbit_cluster_tests::keyed::{self, Signal, Topic};
 use orbit_cluster_tests::{Fault, History, stream};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};

@@ -10,7 +10,7 @@ use std::time::Duration;
 use orbit_cluster_tests::deferred::Attempt;
 use orbit_cluster_tests::history::TaskToken;
 use orbit_cluster_tests::ledger::Outcome;
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 use tokio::time::sleep;

@@ -14,7 +14,7 @@ use std::time::Duration;
 use orbit_cluster_tests::History;
 use orbit_cluster_tests::history::TaskToken;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use orbit_wire::worker::{FunctionEntry, FunctionStep, Task, UpdateFunctionRequest, UpdateFunctionResponse};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde_json::Value;
 use tokio::time::Instant;

@@ -9,7 +9,7 @@ use orbit_harness::Job;
 use orbit_harness::load::Shared;
 use orbit_wire::worker::result::Result as Report;
 use orbit_wire::worker::{self as pb, Task, UpdateFunctionRequest, UpdateFunctionResponse, WorkerMessage};
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde_json::{Value, json};
 use tokio::time::Instant;

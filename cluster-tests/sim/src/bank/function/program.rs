@@ -1,6 +1,6 @@
 //! The code of a function. It makes the same payments as the document steps from which it is translated.
 
-use rand::Rng;
+use rand::RngExt;
 use rand::rngs::SmallRng;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};

@@ -9,7 +9,7 @@ use orbit_harness::load::{RetryingClient, Shared};
 use orbit_wire::worker::worker_service_client::WorkerServiceClient;
 use orbit_wire::worker::{NodeMessage, RegisterRequest, TaskContract, Tokens, WorkerMessage};
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use tokio::time::{interval, sleep, timeout};
 use tonic::transport::Endpoint;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use orbit_client as client;
+use orbit_server::internal::http_builder;
 
 use crate::cli::Error;
 use crate::cli::output::Output;
@@ -41,7 +42,7 @@ impl Probe {
         let scheme = if self.address.contains("://") { "" } else { "http://" };
         let url = format!("{scheme}{}/{path}", self.address.trim_end_matches('/'));
         let request = async {
-            let client = reqwest::Client::builder().timeout(TIMEOUT).no_proxy().build()?;
+            let client = http_builder().timeout(TIMEOUT).no_proxy().build()?;
             let response = client.get(&url).send().await?;
             Ok::<_, reqwest::Error>((response.status().is_success(), response.text().await?))
         };

@@ -129,7 +129,7 @@ impl Language {
     fn template(self) -> Template {
         match self {
             Self::Python => Template {
-                tools: "Python 3.11 or later",
+                tools: "Python 3.15 or later",
                 make_rules: example!("python/rules.mk.in"),
                 ignored: "/.venv\n__pycache__\n",
                 worker: ("worker.py", example!("python/signup_worker.py")),
@@ -137,7 +137,7 @@ impl Language {
                 others: &[("requirements.txt", example!("python/requirements.txt.in"))],
             },
             Self::Typescript => Template {
-                tools: "Node.js 20 or later",
+                tools: "Node.js 26 or later",
                 make_rules: example!("typescript/rules.mk.in"),
                 ignored: "/dist\n/node_modules\n",
                 worker: ("src/worker.ts", example!("typescript/worker.ts")),
@@ -149,7 +149,7 @@ impl Language {
                 ],
             },
             Self::Go => Template {
-                tools: "Go 1.26 or later",
+                tools: "Go 1.27 or later",
                 make_rules: example!("go/rules.mk.in"),
                 ignored: "/bin\n",
                 worker: ("worker.go", example!("go/worker.go")),
@@ -157,7 +157,7 @@ impl Language {
                 others: &[("go.mod", example!("go/go.mod.in"))],
             },
             Self::Java => Template {
-                tools: "Maven with JDK 17 or later",
+                tools: "Maven 3.10 with JDK 25 or later",
                 make_rules: example!("java/rules.mk.in"),
                 ignored: "/target\n",
                 worker: ("src/main/java/app/Tasks.java", example!("java/Tasks.java")),

@@ -274,8 +274,8 @@ impl TaskRunner {
     }
 
     /// Sends heartbeats while the command runs, if the task has a heartbeat timeout.
-    async fn send_task_heartbeats(&self, task: &Task, stop: &CancellationToken) -> std::convert::Infallible {
-        let Some(timeout_ms) = task.heartbeat_timeout_ms else { return std::future::pending().await };
+    async fn send_task_heartbeats(&self, task: &Task, stop: &CancellationToken) -> ! {
+        let Some(timeout_ms) = task.heartbeat_timeout_ms else { std::future::pending::<!>().await };
         let pause = Duration::from_millis((timeout_ms / 3).max(10));
         let call = token_call("heartbeat", task).within(pause.max(Duration::from_secs(1)));
         loop {
