@@ -28,8 +28,8 @@ type history struct {
 }
 
 var register = porcupine.Model{
-	Init: func() interface{} { return int64(0) },
-	Step: func(state, input, output interface{}) (bool, interface{}) {
+	Init: func() any { return int64(0) },
+	Step: func(state, input, output any) (bool, any) {
 		now, call := state.(int64), input.(call)
 		from, to, answer := call[3], call[4], call[5]
 		switch call[2] {

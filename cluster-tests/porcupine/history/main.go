@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -72,13 +73,13 @@ func logStep(op operation) (step, bool) {
 	if op.Name != "history" || op.Status != 200 || run > 1 || !whole {
 		return step{}, false
 	}
-	log := ""
+	var log strings.Builder
 	for _, event := range events {
 		if field(event, "type") == "SignalReceived" {
-			log += canonical(field(event, "payload")) + "\n"
+			log.WriteString(canonical(field(event, "payload")) + "\n")
 		}
 	}
-	return step{read: log}, true
+	return step{read: log.String()}, true
 }
 
 // isSignal reports whether op is a signal that took effect, or may have.

@@ -1,8 +1,6 @@
 // A separate module keeps the analysis packages out of the SDK's dependencies.
 module orbit-sdk/orbitvet
 
-go 1.26.0
+go 1.27.0
 
-require golang.org/x/tools v0.51.0
-
-require golang.org/x/sync v0.23.0 // indirect
+require golang.org/x/tools v0.54.0

@@ -40,10 +40,10 @@ type Result struct {
 	Winner int
 }
 
-var outOfTurn = Result{Record: Record{Error: &StepError{Code: Invalid, Message: "the Flow is used out of turn"}}}
+var outOfTurn = Result{Error: &StepError{Code: Invalid, Message: "the Flow is used out of turn"}}
 
 func cancelledResult(message string) Result {
-	return Result{Record: Record{Error: &StepError{Code: Cancelled, Message: message}}}
+	return Result{Error: &StepError{Code: Cancelled, Message: message}}
 }
 
 // Create returns a future that has not started. An error of describe is a misuse.

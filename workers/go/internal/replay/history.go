@@ -111,7 +111,7 @@ func (h *History) onScheduled(e *event) {
 	}
 	path := ParentOf(e.Step)
 	if h.functions[path] == nil {
-		h.functions[path] = &Recorded{Invocation: Invocation{Path: path, Input: e.Input, Seed: e.IdempotencyKey}}
+		h.functions[path] = &Recorded{Path: path, Input: e.Input, Seed: e.IdempotencyKey}
 	}
 	if e.Queue != nil {
 		h.functions[path].TaskName, h.functions[path].Version = e.Queue.Task, e.Queue.Version

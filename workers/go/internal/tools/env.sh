@@ -2,7 +2,7 @@
 # Puts a recent Go on PATH, from conda-forge if necessary, and changes to the SDK's directory.
 source "$(dirname "${BASH_SOURCE[0]}")/../../../../scripts/env.sh"
 
-go_minor=26
+go_minor=27
 go_prefix="$ORBIT_CACHE/go-1.$go_minor"
 export PATH="$go_prefix/bin:$PATH"
 
