@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"math/big"
@@ -119,6 +120,27 @@ func TestAPanicsStackIsInTheDetails(t *testing.T) {
 		equal(t, len(details.Stack), maxStackBytes)
 		equal(t, strings.Contains(details.Stack, "panicAtDepth"), true)
 	}
+}
+
+type (
+	selfEncoded  struct{ cents int64 }
+	selfAppended struct{ text string }
+	selfDecoded  struct {
+		Text   string
+		length int
+	}
+)
+
+func (s selfEncoded) MarshalJSONTo(out *jsontext.Encoder) error {
+	return out.WriteToken(jsontext.Int(s.cents))
+}
+func (s selfAppended) AppendText(text []byte) ([]byte, error)     { return append(text, s.text...), nil }
+func (*selfDecoded) UnmarshalJSONFrom(in *jsontext.Decoder) error { return in.SkipValue() }
+
+func TestTheMethodsOfJSONV2LoseNothing(t *testing.T) {
+	data, err := encodeValue([]any{selfEncoded{5}, selfAppended{"a"}, selfDecoded{"b", 1}})
+	check(t, err)
+	equal(t, string(data), `[5,"a",{"Text":"b"}]`)
 }
 
 func TestOutputsThatJSONWouldChange(t *testing.T) {

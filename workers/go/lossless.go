@@ -15,6 +15,7 @@ import (
 var (
 	jsonMarshaler   = reflect.TypeFor[json.Marshaler]()
 	textMarshaler   = reflect.TypeFor[encoding.TextMarshaler]()
+	textAppender    = reflect.TypeFor[encoding.TextAppender]()
 	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
 	protoMessage    = reflect.TypeFor[proto.Message]()
 )
@@ -119,7 +120,8 @@ func (c lossCheck) findLossInFields(v reflect.Value, depth int) (path string, er
 // restoresItself reports whether the unexported fields of a struct derive from its exported ones.
 func restoresItself(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
-	return pointer.Implements(jsonUnmarshaler) || pointer.Implements(protoMessage)
+	_, unmarshals := pointer.MethodByName("UnmarshalJSONFrom")
+	return unmarshals || pointer.Implements(jsonUnmarshaler) || pointer.Implements(protoMessage)
 }
 
 // isOpaque reports whether a struct has no exported field, even through embedding.
@@ -154,5 +156,9 @@ func marshalsItself(v reflect.Value) bool {
 	if v.CanAddr() && t.Kind() != reflect.Pointer && t.Kind() != reflect.Interface {
 		t = reflect.PointerTo(t)
 	}
-	return t.Implements(jsonMarshaler) || t.Implements(textMarshaler)
+	if t.Implements(jsonMarshaler) || t.Implements(textMarshaler) || t.Implements(textAppender) {
+		return true
+	}
+	_, marshals := t.MethodByName("MarshalJSONTo") // By name, because GOEXPERIMENT=nojsonv2 removes its interface.
+	return marshals
 }

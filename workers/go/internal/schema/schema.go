@@ -19,6 +19,15 @@ type Schema = map[string]any
 var customCodecs = []reflect.Type{
 	reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.Unmarshaler](),
 	reflect.TypeFor[encoding.TextMarshaler](), reflect.TypeFor[encoding.TextUnmarshaler](),
+	reflect.TypeFor[encoding.TextAppender](),
+}
+
+// hasCustomCodec finds the methods of encoding/json/v2 by name, because GOEXPERIMENT=nojsonv2 removes that package.
+func hasCustomCodec(t reflect.Type) bool {
+	pointer := reflect.PointerTo(t)
+	_, marshals := pointer.MethodByName("MarshalJSONTo")
+	_, unmarshals := pointer.MethodByName("UnmarshalJSONFrom")
+	return marshals || unmarshals || slices.ContainsFunc(customCodecs, pointer.Implements)
 }
 
 // For returns the schema of a type. A field is required unless it can be nil, or has omitempty or omitzero.
@@ -31,7 +40,7 @@ func of(t reflect.Type, outer []reflect.Type) Schema {
 		return Schema{"type": "string"}
 	case t == reflect.TypeFor[json.Number]():
 		return Schema{"type": "number"}
-	case slices.Contains(outer, t), slices.ContainsFunc(customCodecs, reflect.PointerTo(t).Implements):
+	case slices.Contains(outer, t), hasCustomCodec(t):
 		return Schema{}
 	}
 	outer = append(outer, t)
@@ -108,8 +117,9 @@ func collect(t reflect.Type, outer []reflect.Type, base field, fields map[string
 		if tag == "-" || !member.IsExported() && !isEmbedded {
 			continue
 		}
-		if isEmbedded && name == "" {
-			if f.rank += 2; !slices.Contains(outer, inner) {
+		if name == "" && (isEmbedded || slices.Contains(options, "embed")) {
+			// An embedded map or raw value holds all other members, which the schema allows anyway.
+			if f.rank += 2; inner.Kind() == reflect.Struct && !slices.Contains(outer, inner) {
 				collect(inner, append(outer, inner), f, fields)
 			}
 			continue

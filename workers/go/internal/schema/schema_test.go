@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"net"
 	"reflect"
 	"testing"
@@ -22,6 +23,21 @@ type tree struct {
 	Children []*tree `json:"children"`
 }
 
+type (
+	encoded  struct{ Cents int }
+	decoded  struct{ Cents int }
+	appended struct{ Cents int }
+)
+
+func (encoded) MarshalJSONTo(out *jsontext.Encoder) error     { return out.WriteToken(jsontext.True) }
+func (*decoded) UnmarshalJSONFrom(in *jsontext.Decoder) error { return in.SkipValue() }
+func (appended) AppendText(text []byte) ([]byte, error)       { return text, nil }
+
+type flattened struct {
+	Base base           `json:",embed"`
+	Rest map[string]int `json:",embed"`
+}
+
 // Deployed documents have these schemas.
 func TestSchemasNeverChange(t *testing.T) {
 	for typ, want := range map[reflect.Type]string{
@@ -29,11 +45,16 @@ func TestSchemasNeverChange(t *testing.T) {
 		reflect.TypeFor[struct{}]():           `{}`,
 		reflect.TypeFor[json.RawMessage]():    `{}`,
 		reflect.TypeFor[net.IP]():             `{}`,
+		reflect.TypeFor[encoded]():            `{}`,
+		reflect.TypeFor[decoded]():            `{}`,
+		reflect.TypeFor[appended]():           `{}`,
 		reflect.TypeFor[time.Duration]():      `{"type":"integer"}`,
 		reflect.TypeFor[*time.Time]():         `{"type":["string","null"]}`,
 		reflect.TypeFor[[]byte]():             `{"type":["string","null"]}`,
 		reflect.TypeFor[[2]bool]():            `{"items":{"type":"boolean"},"type":"array"}`,
 		reflect.TypeFor[map[string]float64](): `{"additionalProperties":{"type":"number"},"type":["object","null"]}`,
+		reflect.TypeFor[flattened](): `{"properties":{"ID":{"minimum":0,"type":"integer"},` +
+			`"name":{"type":"integer"}},"required":["ID","name"],"type":"object"}`,
 		reflect.TypeFor[tree](): `{"properties":{"ID":{"minimum":0,"type":"integer"},` +
 			`"children":{"items":{},"type":["array","null"]},"count":{},"name":{"type":"string"},` +
 			`"note":{"type":"string"}},"required":["ID","count","name"],"type":"object"}`,
