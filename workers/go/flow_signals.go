@@ -102,6 +102,9 @@ func Send[T any](
 		err := s.setInput(payload)
 		s.Spec.Target, s.Spec.Execution = signal.declaration.name, executionID
 		s.Spec.Digest = replay.Hash(s.Spec.Digest + " " + executionID)
+		if s.FormerDigest != "" {
+			s.FormerDigest = replay.Hash(s.FormerDigest + " " + executionID)
+		}
 		return err
 	})
 }

@@ -76,6 +76,7 @@ func (s *settings) setInput(input any) (err error) {
 	if s.Payload, err = encodeValue(input); err != nil {
 		return fmt.Errorf("its input is not JSON: %w", err)
 	}
+	s.FormerDigest = replay.FormerDigest(s.Payload)
 	if s.Spec.Digest = replay.Digest(s.Payload); s.Spec.Digest != "" && s.Spec.Kind == replay.Inline {
 		s.Spec.Excerpt = strings.ToValidUTF8(string(s.Payload[:min(len(s.Payload), maxExcerptBytes)]), "")
 		if len(s.Payload) > maxExcerptBytes {

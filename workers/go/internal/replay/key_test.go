@@ -31,3 +31,14 @@ func TestDigestsNeverChange(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestFormerDigestsAreThoseOfUnescapedSeparators(t *testing.T) {
+	for input, want := range map[string]string{
+		`"text"`: "", `{"a":"\u2028"}`: "",
+		`["\u2028\u2029","\\u2028"]`: Digest([]byte("[\"\u2028\u2029\"," + `"\\u2028"]`)),
+	} {
+		if got := FormerDigest([]byte(input)); got != want {
+			t.Errorf("%s: got %q, want %q", input, got, want)
+		}
+	}
+}

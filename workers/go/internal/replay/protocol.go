@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"maps"
 	"reflect"
+	"strings"
 )
 
 // Kind is the kind of a step.
@@ -156,6 +157,17 @@ func Digest(data []byte) string {
 		}
 	}
 	return Hash(string(data))
+}
+
+var unescapeSeparators = strings.NewReplacer(`\\`, `\\`, `\u2028`, "\u2028", `\u2029`, "\u2029")
+
+// FormerDigest returns the digest that raw JSON had before Go 1.27, which escapes U+2028 and U+2029 in it. It is empty
+// if the two cannot differ: [Digest] normalises all JSON that may contain an object.
+func FormerDigest(data []byte) string {
+	if !bytes.Contains(data, []byte(`\u202`)) || bytes.ContainsRune(data, '{') {
+		return ""
+	}
+	return Hash(unescapeSeparators.Replace(string(data)))
 }
 
 func dropNulls(value any) {

@@ -31,6 +31,8 @@ type Operation struct {
 	Spec      Spec
 	Payload   []byte
 	Body      *Body
+	// FormerDigest is also accepted in a record, unless it is empty. See [FormerDigest].
+	FormerDigest string
 	// Code gets the excerpt of the scope, which is the recorded one in a replay.
 	Code func(excerpt string) Outcome
 	// Iterate returns {done, value}. State is the first state.
@@ -54,8 +56,11 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 	step := newStep(key, op.Spec, parent)
 	step.name, step.was, step.body, step.owner, step.handling = op.Name, op.Was, op.Body, co, co.handling
 	step.receipts, step.isOfHandler = co.receipts, co.isInHandler()
-	r.noteCall(step)
 	record := r.journal.take(key)
+	if record != nil && op.FormerDigest != "" && op.FormerDigest == record.Spec.Digest {
+		step.spec.Digest = op.FormerDigest
+	}
+	r.noteCall(step)
 	step.returnsSignal = record == nil || record.Spec.ReturnsSignal
 	if record != nil {
 		step.isSkipped, step.isConfirmed = record.Spec.Digest == skipped && op.Late != NotLate, true
