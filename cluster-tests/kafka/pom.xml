@@ -30,6 +30,7 @@
     <dependency>
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
+      <!-- Must match the slf4j-api of Kafka. -->
       <version>1.7.36</version>
     </dependency>
   </dependencies>

@@ -16,7 +16,7 @@ BUILD_TIMEOUT_S = 1800
 POM = """<project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>example</groupId><artifactId>shop</artifactId><version>1</version>
-  <properties><maven.compiler.release>17</maven.compiler.release></properties>
+  <properties><maven.compiler.release>25</maven.compiler.release></properties>
   <dependencies>{}</dependencies>
 </project>"""
 

@@ -14,7 +14,7 @@ def generate(document, directory, *options):
 
 def test_java(node, document, tmp_path):
     project = tmp_path / "java"
-    generate(document, project, "--generator-name", "java", "--library", "native")
+    generate(document, project, "--generator-name", "java", "--library", "native", "-p", "useJakartaEe=true")
     # The generated pom.xml would choose the versions of Maven's plugins.
     shutil.copy(CLIENTS / "java/pom.xml", project)
     shutil.copy(CLIENTS / "java/Scenario.java", project / "src/main/java")
@@ -32,5 +32,5 @@ def test_typescript(node, document, tmp_path):
     project = shutil.copytree(CLIENTS / "typescript", tmp_path / "typescript")
     (project / "node_modules").symlink_to(TOOLS / "node_modules")
     run("openapi-typescript", document, "--output", "orbit.d.mts", cwd=project)
-    run("tsc", "--strict", "--module", "nodenext", "--target", "es2023", "scenario.mts", cwd=project)
-    drive(node, "node", "scenario.mjs", cwd=project)
+    run("tsc", "--strict", "--module", "nodenext", "--types", "node", "--noEmit", "scenario.mts", cwd=project)
+    drive(node, "node", "scenario.mts", cwd=project)

@@ -94,6 +94,6 @@ final class Batch {
             freeBytes = maxMessageBytes;
         }
         freeBytes -= bytes + FRAMING_BYTES;
-        return messages.get(messages.size() - 1);
+        return messages.getLast();
     }
 }

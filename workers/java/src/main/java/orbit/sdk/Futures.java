@@ -19,10 +19,11 @@ final class Futures {
 
     /** Waits for a future and returns any other value as it is. An interrupt cancels the future. */
     static Object await(Object value) throws Exception {
-        if (value instanceof CompletionStage<?> stage) {
-            return await(get(stage.toCompletableFuture()));
-        }
-        return value instanceof Future<?> future ? await(get(future)) : value;
+        return switch (value) {
+            case CompletionStage<?> stage -> await(get(stage.toCompletableFuture()));
+            case Future<?> future -> await(get(future));
+            case null, default -> value;
+        };
     }
 
     /** True for futures and reactive publishers, whose properties are not their value. */

@@ -13,6 +13,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -40,7 +41,7 @@ final class HeldTasks {
     private final WorkerConfig config;
     private final EventLoop loop;
     private final Runnable requestFlush;
-    private final ExecutorService threads;
+    private final ExecutorService threads = Executors.newVirtualThreadPerTaskExecutor();
     private final CompletionTokens completionTokens;
     private int running;
 
@@ -93,7 +94,6 @@ final class HeldTasks {
         this.config = config;
         this.loop = loop;
         this.requestFlush = requestFlush;
-        this.threads = HandlerThreads.create(config.slots());
         this.completionTokens = new CompletionTokens(config.endpoint());
     }
 

@@ -52,7 +52,7 @@ public final class OrbitException extends RuntimeException {
         ProxySelector selector = ProxySelector.getDefault();
         URI uri = URI.create("https://" + address);
         List<Proxy> proxies = selector == null || uri.getHost() == null ? List.of() : selector.select(uri);
-        return !proxies.isEmpty() && proxies.get(0).address() instanceof InetSocketAddress proxy
+        return !proxies.isEmpty() && proxies.getFirst().address() instanceof InetSocketAddress proxy
                 ? " (through the proxy " + proxy.getHostString() + ":" + proxy.getPort() + ")"
                 : "";
     }

@@ -70,7 +70,7 @@ public final class Postgres {
         return (input, ctx) -> {
             String json = ctx.payload().toStringUtf8();
             var arguments = List.of(ctx.idempotencyKey(), ctx.taskName(), ctx.executionId(), ctx.stepId(), json);
-            return attempt(BEGIN_STEP, arguments, ctx, (stored, tx, unused) -> body.run(input, tx, ctx));
+            return attempt(BEGIN_STEP, arguments, ctx, (_, tx, _) -> body.run(input, tx, ctx));
         };
     }
 

@@ -129,14 +129,14 @@ final class Session implements WorkStream.Owner {
     private void connect() {
         Collections.rotate(addresses, -1);
         // Skips a draining node, unless it is the only address, which may be a load balancer.
-        if (active != null && active.address().equals(addresses.get(0))) {
+        if (active != null && active.address().equals(addresses.getFirst())) {
             Collections.rotate(addresses, -1);
         }
         RegisterRequest.Builder hello = config.newHello().addAllTokens(tokens());
         if (!id.isEmpty()) {
             hello.setWorkerSessionId(id);
         }
-        pending = new WorkStream(config.endpoint(), addresses.get(0), hello.build(), loop, this);
+        pending = new WorkStream(config.endpoint(), addresses.getFirst(), hello.build(), loop, this);
     }
 
     private void reconnect(Duration previousAge) {

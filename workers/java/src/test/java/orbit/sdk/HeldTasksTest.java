@@ -32,7 +32,7 @@ class HeldTasksTest {
     private void flush() {
         var batch = new Batch(1_000, 1_000);
         held.drainInto(batch);
-        for (TaskHeartbeatRequest heartbeat : batch.messages().get(0).getTaskHeartbeatsList()) {
+        for (TaskHeartbeatRequest heartbeat : batch.messages().getFirst().getTaskHeartbeatsList()) {
             (heartbeat.getDetails().toStringUtf8().equals("3") ? lastSent : firstSent).complete(null);
         }
     }

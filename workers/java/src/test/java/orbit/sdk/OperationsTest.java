@@ -73,7 +73,7 @@ class OperationsTest {
         schedule.pause();
         assertTrue(schedule.state().getPaused());
         schedule.resume();
-        assertFalse(client.listSchedules("report").toList().get(0).getPaused());
+        assertFalse(client.listSchedules("report").toList().getFirst().getPaused());
 
         assertEquals(7, schedule.trigger().result(Integer.class));
         assertEquals(1, client.list(new ExecutionFilter().schedule("leap")).count());

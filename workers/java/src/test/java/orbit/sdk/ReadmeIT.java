@@ -20,7 +20,7 @@ class ReadmeIT {
             <project>
               <modelVersion>4.0.0</modelVersion>
               <groupId>example</groupId><artifactId>shop</artifactId><version>1</version>
-              <properties><maven.compiler.release>17</maven.compiler.release></properties>
+              <properties><maven.compiler.release>25</maven.compiler.release></properties>
               <dependencies>%s</dependencies>
             </project>
             """;
@@ -36,7 +36,7 @@ class ReadmeIT {
     @Test
     void theExamplesRunInAnEmptyProject(@TempDir Path dir) throws Exception {
         Files.writeString(
-                dir.resolve("pom.xml"), POM.formatted(codeBlocks("xml").get(0)));
+                dir.resolve("pom.xml"), POM.formatted(codeBlocks("xml").getFirst()));
         Path sources = Files.createDirectories(dir.resolve("src/main/java"));
         for (String code : codeBlocks("java")) {
             Files.writeString(sources.resolve(code.replaceFirst("(?s).*?public class (\\w+).*", "$1.java")), code);
@@ -45,7 +45,7 @@ class ReadmeIT {
         String copy = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy-dependencies";
         Program.start(dir, "mvn", "--batch-mode", "--quiet", compile, copy).output();
 
-        assertTrue(Files.exists(dir.resolve("target/dependency/protobuf-java-4.36.2.jar")));
+        assertTrue(Files.exists(dir.resolve("target/dependency/protobuf-java-4.37.1.jar")));
 
         String classPath = "target/classes:target/dependency/*";
         assertEquals("42", Program.java(dir, classPath, "Offline").output());

@@ -15,7 +15,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Runs a service under Spring Boot's managed versions: {@code mvn install surefire:test@spring-boot}. */
 class SpringBootIT {
     @ParameterizedTest
-    @ValueSource(strings = {"3.5.16", "4.1.1", "4.2.0"})
+    @ValueSource(strings = {"3.5.16", "4.1.3", "4.2.1"})
     void theServiceRunsAWorkflowAndFinishesItsTaskOnSigterm(String version, @TempDir Path dir) throws Exception {
         Path example = Path.of("spring-boot");
         String pom = Files.readString(example.resolve("pom.xml"));
