@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from .signatures import Json, Renderer, variant
 
 # The format of the pinned toolchain.
-FORMAT_VERSION = 57
+FORMAT_VERSION = 61
 IMPLEMENTS = "implements"
 # Traits that stable Rust cannot name.
 UNSTABLE = {"Freeze", "UnsafeUnpin", "StructuralPartialEq"}
