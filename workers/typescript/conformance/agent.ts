@@ -7,7 +7,7 @@ import { z } from "zod";
 
 const { AGENT_NODE = "", AGENT_PROVIDER = "", AGENT_ADAPTER } = process.env;
 // The code below is the same for both versions, so it is checked against the types of one.
-const packages = AGENT_ADAPTER === "ai_7" ? ["ai-7", "openai-compatible-3"] : ["ai", "@ai-sdk/openai-compatible"];
+const packages = AGENT_ADAPTER === "ai_6" ? ["ai-6", "openai-compatible-2"] : ["ai", "@ai-sdk/openai-compatible"];
 const ai = (await import(packages[0]!)) as typeof import("ai");
 const { createOpenAICompatible } = (await import(packages[1]!)) as typeof import("@ai-sdk/openai-compatible");
 

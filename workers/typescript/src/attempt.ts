@@ -6,7 +6,7 @@ import { scope } from "./scope.js";
 import { type CancelReason, CLEANUP_MS, type Context, execute, type ExecuteOptions, report } from "./task.js";
 import type { TaskDefinition } from "./task.js";
 import { describe } from "./thrown.js";
-import { deferred, within } from "./wait.js";
+import { within } from "./wait.js";
 
 const ABORT_MESSAGES: Record<CancelReason, string> = {
   timeout: "the task timed out",
@@ -47,8 +47,8 @@ export class Attempt {
   readonly ctx: Context;
   readonly #cancel = new AbortController();
   readonly #shutdown = new AbortController();
-  readonly #cancelled = deferred();
-  readonly #uncaught = deferred();
+  readonly #cancelled = Promise.withResolvers<void>();
+  readonly #uncaught = Promise.withResolvers<void>();
   #uncaughtOutcome?: Outcome;
   #cancelReason?: CancelReason;
   #finished = false;

@@ -1,12 +1,9 @@
-// JSON with exact integers. Node.js 20 gives a reviver no access to a number's text and has no JSON.rawJSON,
-// so large integers pass through the built-in parser as strings with an unguessable prefix.
-import { randomUUID } from "node:crypto";
+// JSON with exact integers.
 import { types } from "node:util";
 import { isError, typeOf } from "./errors.js";
 
-const PREFIX = randomUUID();
-const PREFIXED_INTEGER = new RegExp(`"${PREFIX}(-?\\d+)"`, "g");
-const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+// The linter's TypeScript 6 does not declare `rawJSON`.
+const { rawJSON } = JSON as unknown as { rawJSON: (text: string) => object };
 /** Matches before every unsafe integer, but not in most ids that are strings of digits. */
 const LONG_NUMBER = /(?:^|[\s:,[])-?\d{16}/;
 const BINARY_ADVICE =
@@ -26,14 +23,11 @@ export function textOf(bytes: Uint8Array): string {
 /** Like `decode`, for text. */
 export function parse(json: string): unknown {
   const text = json || "null";
-  const rounded: unknown = JSON.parse(text);
-  if (!LONG_NUMBER.test(text)) return rounded;
-  const quoted = text.replace(STRING_OR_NUMBER, (token) =>
-    /^-?\d+$/.test(token) && !Number.isSafeInteger(Number(token)) ? `"${PREFIX}${token}"` : token,
-  );
-  return JSON.parse(quoted, (_, value: unknown) =>
-    typeof value === "string" && value.startsWith(PREFIX) ? BigInt(value.slice(PREFIX.length)) : value,
-  );
+  return JSON.parse(text, LONG_NUMBER.test(text) ? reviver : undefined);
+}
+
+function reviver(_: string, value: unknown, { source = "" }: { source?: string } = {}): unknown {
+  return typeof value === "number" && !Number.isSafeInteger(value) && /^-?\d+$/.test(source) ? BigInt(source) : value;
 }
 
 /** Serialises a value. Throws for values that JSON.stringify would silently lose, such as NaN or a Map. */
@@ -43,8 +37,7 @@ export function encode(value: unknown): Uint8Array {
 
 /** Like `encode`, to text. */
 export function stringify(value: unknown): string {
-  const json = JSON.stringify(value ?? null, replacer);
-  return json.includes(PREFIX) ? json.replace(PREFIXED_INTEGER, "$1") : json;
+  return JSON.stringify(value ?? null, replacer);
 }
 
 /** Serialises parsed JSON with sorted keys. Recorded hashes depend on it, so it must never change. */
@@ -57,7 +50,7 @@ export function canonical(value: unknown): string {
 }
 
 function replacer(this: Record<string, unknown>, key: string, value: unknown): unknown {
-  if (typeof value === "bigint") return `${PREFIX}${value}`;
+  if (typeof value === "bigint") return rawJSON(String(value));
   // The value has passed through toJSON, which turns an invalid date into null.
   const kind = value === null && types.isDate(this[key]) ? "an invalid Date" : unsupportedKind(value);
   if (!kind) return value;

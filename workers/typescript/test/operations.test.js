@@ -3,7 +3,7 @@ import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { context, SpanKind, SpanStatusCode } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
-import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from "@opentelemetry/sdk-trace";
 import { Client, Failure, Worker } from "orbit-sdk";
 import { tracingInterceptor } from "orbit-sdk/otel";
 import { DevNode } from "orbit-sdk/testing";
@@ -108,7 +108,7 @@ test("the stub reaches other methods", async () => {
 test("client, task and handler spans share one trace", async (t) => {
   context.setGlobalContextManager(new AsyncLocalStorageContextManager());
   const exporter = new InMemorySpanExporter();
-  const provider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] });
+  const provider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] });
   const interceptors = [tracingInterceptor(provider)];
   const handler = () => {
     provider.getTracer("app").startSpan("inner").end();

@@ -7,7 +7,6 @@ import { parseArgs } from "node:util";
 import { Client } from "../client.js";
 import { messageOf } from "../errors.js";
 import { containUncaughtErrors } from "../scope.js";
-import { deferred } from "../wait.js";
 import { check } from "./check.js";
 import type { FunctionDefinition } from "./definition.js";
 import { sourceOf } from "./document.js";
@@ -29,6 +28,7 @@ The module is loaded, but its workers do not run and its clients send nothing.
   --tls                      Use TLS, which the next three options imply
   --ca FILE, --client-cert FILE, --client-key FILE`;
 
+const NEEDS_COMPILER = ["ERR_UNKNOWN_FILE_EXTENSION", "ERR_UNSUPPORTED_TYPESCRIPT_SYNTAX"];
 const TEXT = { type: "string" } as const;
 const CONNECTION = { addresses: TEXT, "token-file": TEXT, ca: TEXT, "client-cert": TEXT, "client-key": TEXT };
 
@@ -47,8 +47,8 @@ function divertOutput(): void {
 }
 
 function explainLoadError(cause: unknown): never {
-  if ((cause as { code?: string } | null)?.code !== "ERR_UNKNOWN_FILE_EXTENSION") throw cause;
-  const fix = 'name the compiled file, use Node.js 22.18 or later, or set NODE_OPTIONS="--import tsx"';
+  if (!NEEDS_COMPILER.includes((cause as { code?: string } | null)?.code ?? "")) throw cause;
+  const fix = 'name the compiled file, or set NODE_OPTIONS="--import tsx"';
   throw new Error(`${messageOf(cause)}; ${fix}`, { cause });
 }
 
@@ -62,7 +62,7 @@ function connect(flags: { [Name in keyof typeof CONNECTION]?: string } & { tls?:
 }
 
 async function load(path: string): Promise<Map<string, FunctionDefinition>> {
-  const [functions, halted] = [new Map<string, FunctionDefinition>(), deferred()];
+  const [functions, halted] = [new Map<string, FunctionDefinition>(), Promise.withResolvers<void>()];
   inspection.current = { functions, halt: () => new Promise(() => halted.resolve()) };
   divertOutput();
   installGuards();

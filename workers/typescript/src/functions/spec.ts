@@ -104,8 +104,7 @@ export const UNSAMPLED = "~";
 
 /** The first 32 hex digits of the SHA-256. */
 export function hash(text: string): string {
-  // Node.js has the faster `hash` since 20.12.
-  return (crypto.hash?.("sha256", text) ?? crypto.createHash("sha256").update(text).digest("hex")).slice(0, 32);
+  return crypto.hash("sha256", text).slice(0, 32);
 }
 
 /** A hash of JSON that ignores the order of properties. Histories record it, so it must never change. */

@@ -1,4 +1,4 @@
-import { deferred, type Deferred, within } from "../wait.js";
+import { within } from "../wait.js";
 import type { Emit, TokenReply } from "./messages.js";
 
 const FALLBACK_MS = 1_000;
@@ -6,7 +6,7 @@ const TIMEOUT_MS = 30_000;
 
 /** Calls the application's token function, which cannot leave its thread. */
 export class RemoteToken {
-  readonly #waiting = new Map<number, Deferred<TokenReply>>();
+  readonly #waiting = new Map<number, PromiseWithResolvers<TokenReply>>();
   #nextId = 0;
   #last?: string;
   #rejected?: string;
@@ -15,7 +15,7 @@ export class RemoteToken {
 
   /** Falls back to the last token, so that a handler that blocks the application's thread cannot delay a reconnect. */
   async read(): Promise<string> {
-    const [id, waiter] = [this.#nextId++, deferred<TokenReply>()];
+    const [id, waiter] = [this.#nextId++, Promise.withResolvers<TokenReply>()];
     const fallback = this.#last === this.#rejected ? undefined : this.#last;
     this.#waiting.set(id, waiter);
     this.emit({ type: "token", id });

@@ -8,7 +8,7 @@ import { type NodeMessage, type RegisterResponse, type Task, WorkerService } fro
 import { CLEANUP_MS } from "../task.js";
 import { TokenSource } from "../token.js";
 import { version } from "../version.js";
-import { deferred, within } from "../wait.js";
+import { within } from "../wait.js";
 import { Batch } from "./batch.js";
 import { FunctionUpdates } from "./function-updates.js";
 import { HeldTasks } from "./held-tasks.js";
@@ -35,7 +35,7 @@ export class Session implements StreamListener {
   readonly #tokens: TokenSource;
   readonly #remoteToken: RemoteToken;
   /** Resolves when the session has stopped and its last handler has returned. */
-  readonly #idle = deferred();
+  readonly #idle = Promise.withResolvers<void>();
   /** The first refusal for a bad token since the last welcome. Only a different token is worth another hello. */
   #rejected?: { token?: string; message: string };
   #state: "running" | "stopping" | "stopped" = "running";

@@ -6,7 +6,10 @@ import type { Command, SessionConfig } from "./messages.js";
 import { Session } from "./session.js";
 
 /** It emits each event of the session as a `message`. */
-export type SessionPort = Worker | (MessagePort & { terminate(): Promise<void> });
+export interface SessionPort {
+  postMessage(message: Command | Command[]): void;
+  terminate(): Promise<unknown>;
+}
 
 export function startSession(config: SessionConfig): SessionPort {
   if (!isBundled) return new Worker(join(__dirname, "thread.js"), { workerData: config, execArgv: [] });
