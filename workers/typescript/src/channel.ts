@@ -1,10 +1,18 @@
+import { isIP } from "node:net";
+import { checkServerIdentity } from "node:tls";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import type { DescMessage, DescMethod, Message, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { OrbitError } from "./errors.js";
-import type { TlsOptions } from "./options.js";
+import { hostOf, type TlsOptions } from "./options.js";
 import { proxyFor, recordFailure } from "./proxy.js";
 import { within } from "./wait.js";
+
+/**
+ * The TLS server name for an IP address. gRPC always sends a name, and Node.js refuses an IP address as one.
+ * The certificate is still checked against the address.
+ */
+const IP_SERVER_NAME = "ip-address.invalid";
 
 export type Method<I extends DescMessage, O extends DescMessage> = DescMethod & { input: I; output: O };
 
@@ -40,7 +48,12 @@ export class Channel {
     tls?: TlsOptions,
   ) {
     const [ca, key, cert] = [tls?.ca, tls?.key, tls?.cert].map((pem) => (pem ? Buffer.from(pem) : null));
-    const credentials = tls ? grpc.credentials.createSsl(ca, key, cert) : grpc.credentials.createInsecure();
+    const host = hostOf(address);
+    const isIp = isIP(host) !== 0;
+    const verify: grpc.VerifyOptions = isIp
+      ? { checkServerIdentity: (_, peer) => checkServerIdentity(host, peer) }
+      : {};
+    const credentials = tls ? grpc.credentials.createSsl(ca, key, cert, verify) : grpc.credentials.createInsecure();
     this.#proxy = proxyFor(address);
     this.#client = new grpc.Client(address, credentials, {
       // The node's payload limit is configurable, and older nodes do not bound their messages.
@@ -54,6 +67,7 @@ export class Channel {
       "grpc.enable_retries": 0,
       "grpc.enable_channelz": 0,
       "grpc.service_config_disable_resolution": 1,
+      ...(tls && isIp && { "grpc.ssl_target_name_override": IP_SERVER_NAME }),
     });
   }
 

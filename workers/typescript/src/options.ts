@@ -71,6 +71,11 @@ export function parseAddresses(addresses: string | readonly string[]): string[] 
   return list;
 }
 
+/** The host of `host:port`, without the brackets of an IPv6 address. */
+export function hostOf(address: string): string {
+  return address.replace(/^\[|\]?:\d+$/g, "");
+}
+
 /** Validates the connection options and returns them without any other option. */
 export function connectionOptions({ tls, token, tokenFile }: ConnectionOptions): ConnectionOptions {
   if (token !== undefined && tokenFile !== undefined) throw new TypeError("set either token or tokenFile, not both");

@@ -1,4 +1,5 @@
 import { BlockList, isIPv4, isIPv6 } from "node:net";
+import { hostOf } from "./options.js";
 
 /** In gRPC's order of precedence. */
 const VARIABLES = ["grpc_proxy", "https_proxy", "http_proxy"];
@@ -24,7 +25,7 @@ export function proxyFor(address: string, env = process.env): string | undefined
 }
 
 function isLoopback(address: string): boolean {
-  const host = address.replace(/^\[|\]?:\d+$/g, "");
+  const host = hostOf(address);
   if (isIPv4(host)) return LOOPBACK.check(host);
   return isIPv6(host) ? LOOPBACK.check(host, "ipv6") : /(^|\.)localhost\.?$/i.test(host);
 }

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
+import { createSecureServer } from "node:http2";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { Client, Worker } from "orbit-sdk";
@@ -37,6 +39,26 @@ for (const [name, options] of Object.entries(credentials)) {
     assert.equal(await (await client.start(name, { value: 7 })).result(), 7);
   });
 }
+
+test("a worker and a client reach a node by its IP address", async (t) => {
+  const direct = new Client(node.address, { tls: { ca }, token });
+  t.after(() => direct.close());
+  await direct.deploy(oneStep("address"));
+  const worker = new Worker(node.address, { logger, tls: { ca }, token });
+  worker.task("address", { version }, (value) => value);
+  serve(t, worker);
+  assert.equal(await (await direct.start("address", { value: 7 })).result(), 7);
+});
+
+test("a certificate that does not list the IP address is refused", async (t) => {
+  const [nodeCert, nodeKey] = ["node", "node-key"].map((name) => readFileSync(join(dir, `${name}.pem`)));
+  const server = createSecureServer({ cert: nodeCert, key: nodeKey }).listen(0, "127.0.0.2");
+  t.after(() => server.close());
+  await once(server, "listening");
+  const misdirected = new Client(`127.0.0.2:${server.address().port}`, { tls: { ca }, token, retryForMs: 0 });
+  t.after(() => misdirected.close());
+  await assert.rejects(misdirected.start("token"), { code: "UNAVAILABLE", message: /127.0.0.2 is not in the cert/ });
+});
 
 test("a wrong token stops the worker", async () => {
   await assert.rejects(echoWorker("token", { tls: { ca }, token: "wrong" }).run(), { code: "UNAUTHENTICATED" });
