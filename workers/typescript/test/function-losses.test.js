@@ -27,6 +27,7 @@ const LOSERS = {
   },
   borrower: (work) => (async (promise) => await promise)(LOSERS.helper(work)),
   condition: () => deferred().promise,
+  resolvers: () => Promise.withResolvers().promise,
 };
 /** Each begins work that nothing awaits. */
 const FLOATERS = {

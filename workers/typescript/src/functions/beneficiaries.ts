@@ -33,6 +33,7 @@ export class Work {
   }
 }
 
+const withResolvers = Reflect.get(Promise, "withResolvers");
 const works = new WeakMap<object, Work>();
 let stopHooks: (() => void) | undefined;
 /** The promise of the current job. */
@@ -49,6 +50,8 @@ const hooks = {
     works.set(promise, work);
     if (parent || isInSdk) return;
     work.isInExecutor = isCalledBy(Promise);
+    // No code runs on behalf of this promise, so no hook would report the end of its call.
+    if (!work.isInExecutor && isCalledBy(withResolvers)) return;
     calls.push(work);
   },
   before(promise: Promise<unknown>): void {
