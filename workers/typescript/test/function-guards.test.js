@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { randomUUID } from "node:crypto";
+import { randomUUID, randomUUIDv7 } from "node:crypto";
 import { connect, Socket } from "node:net";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,6 +13,9 @@ const misuses = [
   ["Date.now()", "await ctx.now", () => Date.now()],
   ["new Date()", "await ctx.now", () => new Date()],
   ["performance.now()", "await ctx.now", () => performance.now()],
+  ["Temporal.Now.instant()", "await ctx.now", () => Temporal.Now.instant()],
+  ["Temporal.Now.plainDateISO()", "await ctx.now", () => Temporal.Now.plainDateISO()],
+  ["crypto.randomUUIDv7()", "ctx.step", () => randomUUIDv7()],
   ["Math.random()", "ctx.random", () => [1].map(Math.random)],
   ["crypto.randomUUID()", "ctx.uuid", () => randomUUID()],
   ["crypto.randomUUID()", "ctx.uuid", () => crypto.randomUUID()],

@@ -28,6 +28,7 @@ const MAX_NOTED_NAMES = 10_000;
 const CALLER_FRAMES = 10;
 const NOW = "await ctx.now()";
 const STEP = "ctx.step(name, body)";
+const TEMPORAL_CLOCKS = ["instant", "plainDateISO", "plainDateTimeISO", "plainTimeISO", "zonedDateTimeISO"];
 
 /** The files and the JavaScript functions that have function code. */
 const codePlaces = new Set<string>();
@@ -42,9 +43,12 @@ export function installGuards(): void {
   isInstalled = true;
   guard(Date, "Date.", ["now"], NOW);
   guard(performance, "performance.", ["now"], NOW);
+  // A build of Node.js may lack Temporal.
+  const { Temporal } = globalThis as { Temporal?: { Now: object } };
+  if (Temporal) guard(Temporal.Now, "Temporal.Now.", TEMPORAL_CLOCKS, NOW);
   guard(Math, "Math.", ["random"], "ctx.random(name)");
   for (const owner of [crypto, crypto.webcrypto]) guard(owner, "crypto.", ["randomUUID"], "ctx.uuid(name)");
-  guard(crypto, "crypto.", ["randomBytes", "randomInt"], STEP);
+  guard(crypto, "crypto.", ["randomBytes", "randomInt", "randomUUIDv7"], STEP);
   guard(crypto.webcrypto, "crypto.", ["getRandomValues"], STEP);
   for (const owner of [globalThis, timers]) guard(owner, "", ["setTimeout", "setInterval"], "ctx.sleep(name, ms)");
   guard(globalThis, "", ["fetch"], STEP, checkSocket);

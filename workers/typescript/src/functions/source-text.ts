@@ -1,5 +1,6 @@
 // Rough answers from the source text of the application's code, which is all that JavaScript reveals of a closure.
 import { readFileSync } from "node:fs";
+import { stripTypeScriptTypes } from "node:module";
 import { fileURLToPath } from "node:url";
 import { attempt } from "../errors.js";
 
@@ -7,12 +8,12 @@ const MAX_CACHED = 1_000;
 const LOOKBEHIND_CHARS = 200;
 const LITERAL = /\/\/.*|\/\*[^]*?\*\/|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\[^])*`/g;
 const NAME = /[\w$]+/g;
-const VARIABLES = /\b(?:const|let|var)\s*([\w$]+|\{[^}]*\}|\[[^\]]*\])/;
+const VARIABLES = /\b(?:const|let|var|using(?= +[\w$]+\s*(?:=|of\b)))\s*([\w$]+|\{[^}]*\}|\[[^\]]*\])/;
 const NEXT_VARIABLE = /^,\s*(?=[{[]|[\w$]+\s*[=,;:}\n])/;
 const PARAMETERS = /([\w$]+|\([^()]*\))\s*=>|\b(?:function[\s\w$]*|catch\s*)(\([^()]*\))/;
 const DECLARATION = new RegExp(`${VARIABLES.source}|${PARAMETERS.source}`, "g");
 const PLACE = String.raw`(?<![\w$.])([\w$]+)(?:\.#?[\w$]+|\[[^\]]*\])*`;
-const MUTATORS = "push|pop|shift|unshift|splice|sort|add|set|delete|clear";
+const MUTATORS = "push|pop|shift|unshift|splice|sort|add|set|delete|clear|getOrInsert|getOrInsertComputed";
 const WRITE = new RegExp(
   String.raw`${PLACE}(?:\s*(?:[-+*/%]|\|\|?|&&?|\?\?)?=(?![=>])|\+\+|--|\.(?:${MUTATORS})\()|` +
     String.raw`(?:\+\+|--|\bdelete |\bObject\.assign\()([\w$]+)`,
@@ -26,6 +27,11 @@ const CONTEXT = /([\w$.#]+)\.(?:step|waitForSignal|receiveSignal|sleep|sleepUnti
 const CONTEXT_OR_LOGGER = /(?:^|\.#?)(?:(?:ctx|context)\.[\w$]+|log(?:ger)?(?:\.(?:debug|info|warn|error))?)$/;
 const KEYWORD =
   /^(?:if|for|while|switch|catch|return|throw|await|async|function|typeof|void|new|of|in|else|case|yield|null|true|false|\d.*)$/;
+const PREFIX_KEYWORD = /^(?:const|let|var|delete|do|instanceof)$/;
+/** The rest of `(cart as Cart).items`. */
+const STRIPPED_CAST = /(?<![\w$)\]])\(([\w$.#]+) {2,}\)(?=[.[])/g;
+/** The gap in `ctx.step<Cart>(`, `carts![id]` or `counts[id]!++`. */
+const STRIPPED_SUFFIX = /((?<![\w$])[\w$]+|\]) +(?=[([]|\+\+|--)/g;
 const READERS = /^(?:map|flatMap|filter|slice|find|some|every|reduce|includes|has|join|keys|values|entries)$/;
 const WAIT = new RegExp(
   String.raw`(?:${VARIABLES.source}\s*=\s*)?(?:await\s+)?[\w$.#]+\.(?:waitForSignal|receiveSignal|race)\(`,
@@ -253,8 +259,10 @@ function isStandardGlobal(name: string): boolean {
   return name in globalThis && /^(?:[A-Z]|console$|structuredClone$|parse|is|(?:en|de)codeURI)/.test(name);
 }
 
+/** The code of a file as Node.js runs it, with spaces in place of types. */
 export function readSource(file: string): string {
-  return attempt(() => readFileSync(file.startsWith("file:") ? fileURLToPath(file) : file, "utf8")) ?? "";
+  const source = attempt(() => readFileSync(file.startsWith("file:") ? fileURLToPath(file) : file, "utf8")) ?? "";
+  return /\.[cm]?ts$/.test(file) ? (attempt(() => stripTypeScriptTypes(source)) ?? source) : source;
 }
 
 /** The text of the function that begins at `FILE:LINE:COLUMN`. It is empty if the file cannot be read. */
@@ -276,12 +284,15 @@ export function functionAt(place: string): string {
   return source;
 }
 
-/** Removes comments and the content of strings, but keeps the lines. A template with a variable leaves a `%`. */
+/**
+ * Removes comments, the content of strings and the gaps of stripped types, but keeps the lines.
+ * A template with a variable leaves a `%`.
+ */
 export function withoutLiterals(source: string): string {
-  return source.replace(
-    LITERAL,
-    (literal) => (/^`[^]*\$\{/.test(literal) ? "%" : "") + literal.replace(/[^\n]+/g, " "),
-  );
+  return source
+    .replace(LITERAL, (literal) => (/^`[^]*\$\{/.test(literal) ? "%" : "") + literal.replace(/[^\n]+/g, " "))
+    .replace(STRIPPED_CAST, "$1")
+    .replace(STRIPPED_SUFFIX, (gap, name: string) => (KEYWORD.test(name) || PREFIX_KEYWORD.test(name) ? gap : name));
 }
 
 /** The index of the bracket that closes the one at `start`. */
