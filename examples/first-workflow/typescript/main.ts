@@ -1,3 +1,3 @@
-import { worker } from "./worker.js";
+import { worker } from "./worker.ts";
 
 await worker.run();

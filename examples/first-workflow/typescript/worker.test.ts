@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { DevNode } from "orbit-sdk/testing";
-import { worker } from "./worker.js";
+import { worker } from "./worker.ts";
 
 await test("a confirmed user keeps the account", { timeout: 60_000 }, async (t) => {
   const node = await DevNode.start();
