@@ -56,12 +56,13 @@ async def test_loser_that_may_have_stored_its_signal_is_listed_if_its_value_is_u
     assert await run(app, code, [("b", 2), ("a", 1)], either) == (2, expected)
 
 
-async def test_losing_gather_returns_the_signal_of_a_task_that_had_finished_before(app, either):
+async def test_cancelled_gather_returns_the_signal_of_a_task_that_had_finished_before(app, either):
     async def code(_, ctx):
         early = asyncio.create_task(ctx.wait_for_signal("a", A))
         await ctx.wait_for_signal("close", CLOSE)
         both = asyncio.gather(early, ctx.sleep("day", "1d"))
         await asyncio.wait([both, asyncio.create_task(ctx.sleep("rest", "1ms"))], return_when=asyncio.FIRST_COMPLETED)
+        both.cancel()
         return await ctx.wait_for_signal("again", A, timeout="5s")
 
     assert await run(app, code, [("a", 1)], either) == (1, [])
