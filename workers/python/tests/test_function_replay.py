@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from uuid import uuid4
 
+import anyio.to_thread
 import pytest
 from orbit_sdk import Signal, StepFailed, Task, Worker
 from orbit_sdk._functions import resume
@@ -152,6 +153,7 @@ async def foreign_wait(ctx):
         (lambda ctx: asyncio.get_running_loop().call_later(1, print), "a timer"),
         (lambda ctx: asyncio.get_running_loop().time(), "a clock"),
         (lambda ctx: asyncio.to_thread(print), "a thread"),
+        (lambda ctx: anyio.to_thread.run_sync(print), "uses a thread"),
         (lambda ctx: asyncio.start_server(print, "127.0.0.1", 0), "a socket"),
         (never_awaited, "is never awaited"),
         (foreign_wait, "not a step, at test_function_replay.py:"),

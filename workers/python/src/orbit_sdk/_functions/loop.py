@@ -410,7 +410,7 @@ class Loop(EventLoop):  # type: ignore[misc]
         return self.call_soon(callback, *arguments, context=context)
 
     def time(self) -> float:
-        """Always 0, so that asyncio's own deadlines are delays. anyio reads the clock before it starts a thread."""
+        """Always 0, so that asyncio's own deadlines are delays. Older anyio reads the clock before it starts a thread."""
         self._require_asyncio("a clock, timer or thread; use ctx.now, ctx.sleep or ctx.step")
         return 0.0
 
@@ -486,6 +486,10 @@ class Loop(EventLoop):  # type: ignore[misc]
         return False
 
     def get_debug(self) -> bool:
+        # Each new future calls this. Since anyio 4.17, its thread pool meets the loop only here before it starts a job.
+        caller = sys._getframe(1)
+        if caller.f_code.co_name == "submit" and caller.f_globals.get("__name__", "").startswith("anyio."):
+            self.refuse("outside a step, the code uses a thread; use ctx.step")
         return False
 
     def get_task_factory(self) -> None:
