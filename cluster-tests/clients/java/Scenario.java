@@ -25,7 +25,7 @@ public final class Scenario {
     assert api.deploy("list", document).getWorkflows().get(0).getCreated();
     for (var who : List.of("ann", "bob")) {
       var body = new StartBody().workflow("greet").executionId(who).input(Map.of("who", who)).version(null);
-      assert api.start(body, null).getCreated();
+      assert api.start(body, null, null).getCreated();
     }
     assert api.signal("ann", "go", null, Map.of("word", "hello")).getAccepted();
     assert api.query("ann", "who", null, null).getValue().equals("ann");
@@ -38,15 +38,15 @@ public final class Scenario {
     var output = Map.of("text", input.get("word") + " " + input.get("who"));
     assert api.complete(new CompleteRequest().token(task.getToken()).output(output)).getAccepted();
     assert api.poll(poll.waitMs(0L)) == null;
-    var state = api.wait("ann", null);
+    var state = api.wait("ann", null, null);
     assert state.getOutput().equals(output) && state.getCreatedAtMs() > 1L << 32;
 
     var listed = api.callList(
         Status.RUNNING, null, null, null, null, null, List.of("who:bob"), null, null, null, null, null, null, null,
-        null, null, null);
+        null, null, null, null, null, null, null, null, null, null);
     assert listed.getExecutions().size() == 1;
     api.cancel(listed.getExecutions().get(0).getExecutionId(), null);
-    assert api.wait("bob", null).getStatus() == Status.CANCELLED;
+    assert api.wait("bob", null, null).getStatus() == Status.CANCELLED;
     try {
       // An unset list must not arrive as `steps: []`, which is a 400.
       api.redrive("nobody", new RedriveBody());

@@ -24,7 +24,8 @@
     <dependency>
       <groupId>jakarta.annotation</groupId>
       <artifactId>jakarta.annotation-api</artifactId>
-      <version>3.0.0</version>
+      <!-- The last version with javax.annotation, which the generator uses by default. -->
+      <version>1.3.5</version>
     </dependency>
     <dependency>
       <groupId>com.google.code.findbugs</groupId>

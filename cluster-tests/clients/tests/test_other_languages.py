@@ -1,4 +1,4 @@
-"""Clients generated with default options. Compiling them checks all operations, not only those of the scenario."""
+"""Clients generated as docs/api.md says. Compiling them checks all operations, not only those of the scenario."""
 
 import os
 import shutil
@@ -14,7 +14,7 @@ def generate(document, directory, *options):
 
 def test_java(node, document, tmp_path):
     project = tmp_path / "java"
-    generate(document, project, "--generator-name", "java", "--library", "native", "-p", "useJakartaEe=true")
+    generate(document, project, "--generator-name", "java", "--library", "native")
     # The generated pom.xml would choose the versions of Maven's plugins.
     shutil.copy(CLIENTS / "java/pom.xml", project)
     shutil.copy(CLIENTS / "java/Scenario.java", project / "src/main/java")
@@ -24,7 +24,10 @@ def test_java(node, document, tmp_path):
 
 def test_go(node, document, tmp_path):
     project = shutil.copytree(CLIENTS / "go", tmp_path / "go")
-    generate(document, project / "openapi", "--generator-name", "go", "--additional-properties", "withGoMod=false")
+    # The generator gives the field `steps` a method HasSteps, which would collide with the field `has_steps`.
+    names = "has_steps=StepsGiven,has_execution_ids=ExecutionIdsGiven,has_item_ids=ItemIdsGiven"
+    options = ["--name-mappings", names, "--additional-properties", "withGoMod=false"]
+    generate(document, project / "openapi", "--generator-name", "go", *options)
     drive(node, "go", "run", ".", cwd=project)
 
 
