@@ -213,7 +213,10 @@
         <artifactId>maven-surefire-plugin</artifactId>
         <version>3.7.0</version>
         <configuration>
-          <argLine>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</argLine>
+          <argLine>
+            -XX:TieredStopAtLevel=1 -XX:+UseSerialGC
+            --enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow
+          </argLine>
           <redirectTestOutputToFile>true</redirectTestOutputToFile>
           <systemPropertyVariables>
             <junit.jupiter.execution.timeout.default>5m</junit.jupiter.execution.timeout.default>
