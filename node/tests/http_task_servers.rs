@@ -30,6 +30,20 @@ async fn conflict_is_retried_only_for_a_repeated_write() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn request_headers_beyond_ascii_are_sent_as_utf8() {
+    let site = Site::open(|_, _| site::text(200, "")).await;
+    let secrets = tempfile::tempdir().unwrap();
+    std::fs::write(secrets.path().join("key"), "clé-très-secrète").unwrap();
+    let orbit = Orbit::start(&[&site], &[("http_task.secrets_dir", secrets.path().to_str().unwrap())]).await;
+    let headers = json!({"x-customer": "José", "x-key": {"secret": "key"}});
+    let state = orbit.call(json!({"method": "GET", "url": site.url("/"), "headers": headers})).await;
+    assert_eq!(state["status"], "COMPLETED", "{state}");
+    let seen = &site.seen()[0].headers;
+    assert_eq!((&*seen["x-customer"], &*seen["x-key"]), ("José", "clé-très-secrète"));
+    orbit.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn malformed_response_headers_do_not_cause_a_retry() {
     let head = "HTTP/1.1 200 OK\r\nx-folded: one,\r\n\t two\r\nx-spaced : three\r\nnot a header\r\ncontent-length: 2";
     let site = Site::open(move |_, _| Reply::Raw(format!("{head}\r\n\r\nok").into())).await;

@@ -97,7 +97,7 @@ impl Call {
         let url = url(&input.url, parameters(input.query)?)?;
         let (mut headers, secrets) = headers(parameters(input.headers)?)?;
         let body = body(input.body, &mut headers, secrets.iter().any(|(name, _)| *name == header::CONTENT_TYPE))?;
-        let named = |value: &str| HeaderValue::from_str(value).ok();
+        let named = |value: &str| HeaderValue::from_bytes(value.as_bytes()).ok();
         headers.extend(named(&task.idempotency_key).map(|key| (IDEMPOTENCY_KEY, key)));
         headers.extend(task.traceparent.as_deref().and_then(named).map(|parent| (TRACEPARENT, parent)));
         headers.entry(header::USER_AGENT).or_insert(HeaderValue::from_static(USER_AGENT));
@@ -216,7 +216,7 @@ fn headers(written: BTreeMap<String, Value>) -> Result<Headers, Failure> {
                 }
             },
             value => {
-                let line = scalar(value).and_then(|value| HeaderValue::from_str(&value).ok());
+                let line = scalar(value).and_then(|value| HeaderValue::from_bytes(value.as_bytes()).ok());
                 let line = line.ok_or_else(|| {
                     Failure::input(format!("`headers.{text}` is no single line of text and no {{secret: NAME}}"))
                 })?;

@@ -34,7 +34,7 @@ impl fmt::Debug for Secret {
 
 impl Secret {
     pub(super) fn header(&self) -> Option<HeaderValue> {
-        let mut value = HeaderValue::from_str(&self.0).ok()?;
+        let mut value = HeaderValue::from_bytes(self.0.as_bytes()).ok()?;
         value.set_sensitive(true);
         Some(value)
     }

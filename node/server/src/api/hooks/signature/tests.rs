@@ -22,7 +22,8 @@ impl Vector {
     fn verify_with(&self, edit: impl FnOnce(&mut Self)) -> Result<(), String> {
         let mut new = self.clone();
         edit(&mut new);
-        let headers = new.headers.iter().map(|(name, text)| (HeaderName::from_static(name), text.parse().unwrap()));
+        let headers =
+            new.headers.iter().map(|(name, text)| (HeaderName::from_static(name), text.as_bytes().try_into().unwrap()));
         let secrets = ["b3RoZXI=", new.secret];
         let request =
             SignedRequest { base_url: None, target: "/", headers: &headers.collect(), body: new.body.as_bytes() };
