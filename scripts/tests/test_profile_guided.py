@@ -14,7 +14,7 @@ scripts/rocksdb.sh scripts/rustc-wrapper node/packaging/env.sh {SCRIPT}"""
 FILES = {
     "Cargo.toml": """[workspace]\nresolver = "3"\nmembers = ["node"]\n[workspace.package]\nversion = "1.0.0"
     [profile.production]\ninherits = "release"\n""",
-    "node/Cargo.toml": """package = { name = "orbit-node", edition = "2024" }
+    "node/Cargo.toml": """package = { name = "orbit-node", version.workspace = true, edition = "2024" }
     bin = [{ name = "orbit", path = "main.rs" }]""",
     "node/main.rs": """#![allow(unexpected_cfgs)]
     const _: () = assert!(cfg!(tokio_unstable));
