@@ -1,4 +1,5 @@
-# The targets call the scripts in scripts/ and ci/. On a fresh machine, `make demo` and `make test` need only rustup.
+# The targets call the scripts in scripts/ and ci/. On a fresh machine, `make demo` and `make test` install what they need,
+# except the toolchains that README.md names.
 SHELL := bash
 .DEFAULT_GOAL := help
 .PHONY: help demo install traces test quick try smoke check run-parts advisories fix generate docs bench chaos long nightly package dist version clean

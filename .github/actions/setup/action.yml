@@ -17,7 +17,7 @@ runs:
     # Debian's own versions are too old.
     - run: |
         micromamba create --yes --quiet --prefix /opt/toolchains --override-channels --channel conda-forge \
-          gcc=16 gxx=16 nodejs=26 openjdk=25 python=3.15
+          gcc=16 gxx=16 maven=3.10 nodejs=26 openjdk=25 python=3.15
         echo /opt/toolchains/bin >>"$GITHUB_PATH"
       shell: bash
     - uses: actions/setup-go@v6

@@ -139,7 +139,7 @@ impl Language {
             Self::Typescript => Template {
                 tools: "Node.js 26 or later",
                 make_rules: example!("typescript/rules.mk.in"),
-                ignored: "/dist\n/node_modules\n",
+                ignored: "/node_modules\n",
                 worker: ("src/worker.ts", example!("typescript/worker.ts")),
                 worker_test: ("src/worker.test.ts", example!("typescript/worker.test.ts")),
                 others: &[
