@@ -8,9 +8,9 @@
 rocksdb_version="$(sed -n '/^name = "librocksdb-sys"/{n;s/.*+\([0-9.]*\)".*/\1/p;}' "$ORBIT_ROOT/Cargo.lock")"
 rocksdb_prefix="$ORBIT_CACHE/rocksdb-$rocksdb_version"
 
-# add_rpath VARIABLE: cargo ignores its configured flags when RUSTFLAGS or RUSTDOCFLAGS is set.
-add_rpath() {
-  local name="$1" flag="-Clink-arg=-Wl,-rpath,$ROCKSDB_LIB_DIR"
+# add_flag VARIABLE FLAG: cargo ignores its configured flags when RUSTFLAGS or RUSTDOCFLAGS is set.
+add_flag() {
+  local name="$1" flag="$2"
   [ -n "${!name+set}" ] || name="CARGO_BUILD_$name"
   [[ " ${!name:-} " == *" $flag "* ]] || export "$name=${!name:+${!name} }$flag"
 }
@@ -33,7 +33,7 @@ if [ -n "${ROCKSDB_LIB_DIR:-}" ] && [ -z "${ROCKSDB_STATIC:-}" ]; then
     # Cargo splits flags at spaces and the linker driver at commas, so this path cannot be an rpath.
     export LD_LIBRARY_PATH="$ROCKSDB_LIB_DIR${LD_LIBRARY_PATH:+:$LD_LIBRARY_PATH}"
   else
-    add_rpath RUSTFLAGS
-    add_rpath RUSTDOCFLAGS
+    add_flag RUSTFLAGS "-Clink-arg=-Wl,-rpath,$ROCKSDB_LIB_DIR"
+    add_flag RUSTDOCFLAGS "-Clink-arg=-Wl,-rpath,$ROCKSDB_LIB_DIR"
   fi
 fi

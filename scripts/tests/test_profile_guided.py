@@ -130,6 +130,15 @@ def test_packages_are_profile_guided_by_default(run, options, binary):
     assert ("TRAINING" in errors) == (not options)
 
 
+def test_a_binary_with_cxx_code_needs_only_debians_libraries(run, tmp_path):
+    (tmp_path / "node/main.rs").write_text("""#[link(name = "stdc++")] unsafe extern "C" { safe fn _ZSt9terminatev(); }
+    fn main() { if std::env::args().len() > 9 { _ZSt9terminatev() } }""")
+    binary = run(SCRIPT).stdout.strip()
+    assert "libstdc++" not in subprocess.check_output(["readelf", "--dynamic", binary], text=True)
+    result = run("bash", "-c", 'source node/packaging/env.sh && extra_libraries "$0"', binary)
+    assert (result.returncode, result.stdout) == (0, "")
+
+
 def test_the_real_training_fails_with_its_node():
     command = [sys.executable, ROOT / "node/packaging/train.py", "/bin/false"]
     result = subprocess.run(command, capture_output=True, text=True, check=False)
