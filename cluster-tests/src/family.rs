@@ -65,7 +65,10 @@ fn check_call(parent: &History, call: &Event, histories: &BTreeMap<String, Histo
         }
         return;
     };
+    // A call that reaches no shard before a deadline around it fails, and creates no child.
+    let is_unsent = outcome.0["error"]["code"] == "DEADLINE_EXCEEDED" && outcome.0["unknown"] == false;
     match end {
+        None if is_unsent && !histories.contains_key(id) => {}
         None => faults.add("I23", format!("{} was told of an end of {id} that is not there", call.step())),
         Some(_) if outcome.kind() == "StepAttemptUncertain" => {}
         Some(end) => {
@@ -122,6 +125,18 @@ mod tests {
         let mut uncalled = family();
         uncalled.get_mut("p").unwrap().events.drain(1..3);
         assert_eq!(broken(&check(&uncalled)), ["I23"]);
+    }
+
+    #[test]
+    fn call_that_a_deadline_overtakes_has_no_child() {
+        let mut unsent = family();
+        unsent.get_mut("p").unwrap().events[2].0 = json!({"type": "StepAttemptFailed", "step": "sub", "attempt": 1,
+            "seq": 3, "unknown": false, "error": {"code": "DEADLINE_EXCEEDED"}});
+        assert_eq!(broken(&check(&unsent)), ["I23"], "the child completed");
+        unsent.remove("p.sub");
+        assert_eq!(check(&unsent), []);
+        unsent.get_mut("p").unwrap().events[2].0["error"]["code"] = json!("CHILD_FAILED");
+        assert_eq!(broken(&check(&unsent)), ["I23"]);
     }
 
     #[test]
