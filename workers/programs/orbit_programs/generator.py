@@ -7,7 +7,7 @@ from random import Random
 
 from . import edits
 from .edits import Edit
-from .program import CHARGES, COLLECTORS, LAST_LISTENERS, PREFETCHES, REPEATED, Block, Form, Program, Statement
+from .program import CHARGES, COLLECTORS, HOLDERS, LAST_LISTENERS, REPEATED, Block, Form, Program, Statement
 
 # A race takes two of the engine's eight levels.
 MAX_DEPTH = 3
@@ -44,7 +44,7 @@ BLOCKS = {
 # `orbit test` runs no body, and does not look into finished blocks.
 NODE_FORMS = (Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.OUTER_FLAG, Form.OUTER_TOTAL)
 # These have fixed places in the function's own body.
-PLACED_FORMS = (Form.GATE, Form.COUNT, Form.DEADLINE, Form.WATCH, *PREFETCHES, *COLLECTORS, *LAST_LISTENERS)
+PLACED_FORMS = (Form.GATE, Form.COUNT, Form.DEADLINE, Form.WATCH, *HOLDERS, *COLLECTORS, *LAST_LISTENERS)
 COMMON_FORMS = (Form.STEP, Form.STEP, Form.CALL, Form.SCOPE, Form.PUBLISH)
 
 
@@ -53,7 +53,7 @@ def generate(seed: int, host: Host) -> Case:
     generator = _Generator(random, host)
     case = _case(seed, host, generator, random)
     # No edit concerns this statement.
-    return replace(case, program=generator.with_prefetch(case.program))
+    return replace(case, program=generator.with_holder(case.program))
 
 
 def _case(seed: int, host: Host, generator: _Generator, random: Random) -> Case:
@@ -111,16 +111,16 @@ class _Generator:
     def with_last_listener(self, program: Program) -> Program:
         """Ends the body with a listener that has no steps. The SDKs cannot judge its signals after outer writes."""
         writes_outside = any(it.form in (Form.OUTER_FLAG, Form.OUTER_TOTAL, *COLLECTORS) for it in program.statements())
-        if program.runs == 1 or writes_outside or self._random.random() >= 0.6:
+        if writes_outside or self._random.random() >= (0.6 if program.runs > 1 else 0.1):
             return program
         listener = Statement(self._random.choice(LAST_LISTENERS), next(self._ids))
         return replace(program, body=(*program.body, listener))
 
-    def with_prefetch(self, program: Program) -> Program:
-        """Begins the body with a helper that waits for a signal, and whose result no code reads."""
-        if self._random.random() >= 0.08:
+    def with_holder(self, program: Program) -> Program:
+        """Begins the body with background code that receives signals, of which some may have no effect."""
+        if self._random.random() >= 0.3:
             return program
-        return replace(program, body=(Statement(self._random.choice(PREFETCHES), next(self._ids)), *program.body))
+        return replace(program, body=(Statement(self._random.choice(HOLDERS), next(self._ids)), *program.body))
 
     def with_watch(self, program: Program) -> tuple[Program, Edit]:
         """Begins the body with a read of what a timer changes later, and puts a late step before that read."""

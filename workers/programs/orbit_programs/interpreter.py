@@ -138,12 +138,17 @@ class _Interpreter:
                 return v
             case Form.FLAG | Form.TALLY | Form.GUARD | Form.STALL:
                 return v
-            case Form.PREFETCH | Form.PREFETCH_FLAG | Form.PREFETCH_LOSER:
+            case Form.PREFETCH | Form.PREFETCH_FLAG | Form.PREFETCH_LOSER | Form.PREFETCH_CALLBACK:
+                return v
+            case Form.PREFETCH_GROUP | Form.PREFETCH_NOTHING | Form.PREFETCH_BATCH:
+                return v
+            case Form.BATCH:
+                self._report_each(it, label)
                 return v
             case Form.GATE:
                 self._report(it, label)
                 return v
-            case Form.WAIT | Form.TIMED_WAIT | Form.SELECT_GROUP:
+            case Form.WAIT | Form.TIMED_WAIT | Form.SELECT_GROUP | Form.STORE | Form.QUEUE:
                 return v + self._report(it, label)
             case Form.SELECT | Form.SELECT_SCOPES | Form.SELECT_NATIVE | Form.SELECT_NO_CANCEL | Form.SELECT_HELPERS:
                 return v + self._report(it, label)
@@ -203,10 +208,14 @@ class _Interpreter:
         """A report of the number of signals, negated so that it is no payload."""
         return -self._report(it, label)
 
+    def _report_each(self, it: Statement, label: str) -> None:
+        """A listener that only reports its signals."""
+        _, reports = self._branch(lambda: sum(self._report(it, f"{label}.{n}") for n in count()))
+        _stop(reports[-1:], Refund.MAY)  # The report of a signal that has not arrived.
+        self._handled += reports
+
     def _count_votes(self, it: Statement, v: int, label: str) -> int:
-        _, votes = self._branch(lambda: sum(self._report(it, f"{label}.{n}") for n in count()))
-        _stop(votes[-1:], Refund.MAY)  # The report of a signal that has not arrived.
-        self._handled += votes
+        self._report_each(it, label)
         nap, work = PROBES
         v += self._count(it, f"{label}.{nap}")
         return self._effect(it, label, v) + self._count(it, f"{label}.{work}")

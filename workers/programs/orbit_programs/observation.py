@@ -13,6 +13,7 @@ REFUSED_CODE = "REFUSED"
 """The preludes replace a function that the SDK refuses to register with one that fails with this code."""
 UNHANDLED = "unhandled_signal"
 """The name of the step with which an SDK has a signal listed as an open item."""
+READING_SLEEPS = ("flag_check", "guard_open", "tally_period")
 
 
 class Status(StrEnum):
@@ -48,8 +49,8 @@ class Observation:
     buffered_signals: int = 0
     consumed_signals: list[tuple[int, Any]] = field(default_factory=list)
     """The id of the waiting statement, and the payload. A signal that went back to the buffer does not count."""
-    forgotten_flags: list[int] = field(default_factory=list)
-    """The signals that have only set a variable, after the code has read it, and that are not listed."""
+    read_signals: list[int] = field(default_factory=list)
+    """The signals that have set a variable before the code has read it."""
     redelivered_signals: list[int] = field(default_factory=list)
     """The signals that have gone back to the buffer after a listener has received them."""
     listed_signals: list[int] = field(default_factory=list)
@@ -76,29 +77,17 @@ def has_stopped(event: Event) -> bool:
     )
 
 
-def _forgotten_flags(events: Sequence[Event]) -> Iterator[int]:
-    """The signals that have set a flag after its read, and stay consumed when the run continues as new.
-
-    One that a step follows is not listed, by design. Nor is any after it, because no trial can have them arrive in time.
-    """
-    flags: dict[str, int] = {}
-    must_list = False
+def _read_signals(events: Sequence[Event]) -> Iterator[int]:
+    """The signals that a listener has stored before the sleep after which the main code reads them."""
+    stored: list[int] = []
     for event in events:
         name = name_of(event)
-        is_passive = not name or name.startswith(("flag", "continue_as_new", UNHANDLED)) or name == event["step"]
         if event["type"] == "WorkflowCreated":
-            yield from flags.values() if must_list else ()
-            flags.clear()
-            must_list = False
-        elif event["type"] == "StepSucceeded" and name.startswith("flag_check"):
-            flags.clear()
-            must_list = True
-        elif event["type"] == "StepSucceeded" and re.fullmatch(r"flag\d+", name):
-            flags[event["step"]] = event["output"]
-        elif event["type"] == "SignalReturned":
-            flags.pop(event["step"], None)
-        elif event["type"] in ("StepAdded", "StepSucceeded") and not is_passive and flags:
-            must_list = False
+            stored.clear()
+        elif event["type"] == "StepSucceeded" and re.fullmatch(r"(flag|guard|tally)\d+", name):
+            stored.append(event["output"])
+        elif event["type"] == "StepSucceeded" and name.startswith(READING_SLEEPS):
+            yield from stored
 
 
 def _redelivered_signals(runs: Sequence[Run]) -> Iterator[int]:
@@ -179,12 +168,11 @@ def read_history(events: Sequence[Event]) -> Observation:
     consumed = [signal for run in runs for signal in run.signals.values() if signal.is_consumed]
     events = in_code_order(events)
     open_items = list(_open_items(events))
-    listed = list(_listed_signals(events))
     seen = Observation(
         runs=runs,
         consumed_signals=[(signal.takes[-1].statement, signal.payload) for signal in consumed],
-        forgotten_flags=[payload for payload in _forgotten_flags(events) if payload not in listed],
-        listed_signals=listed,
+        read_signals=list(_read_signals(events)),
+        listed_signals=list(_listed_signals(events)),
         doubled_signals=list(_doubled_signals(events)),
         redelivered_signals=list(_redelivered_signals(runs)),
         open_items=[payload for payload, _ in open_items],

@@ -85,6 +85,13 @@ class Form(StrEnum):
     PREFETCH = auto()
     PREFETCH_FLAG = auto()
     PREFETCH_LOSER = auto()
+    PREFETCH_CALLBACK = auto()
+    PREFETCH_GROUP = auto()
+    PREFETCH_NOTHING = auto()
+    PREFETCH_BATCH = auto()
+    BATCH = auto()
+    STORE = auto()
+    QUEUE = auto()
 
 
 CHARGES = (Form.STEP, Form.CALL, Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.CAMEL_CASE)
@@ -93,10 +100,13 @@ SELECTS = tuple(form for form in Form if form.startswith("select"))
 COLLECTORS = (Form.COLLECT, Form.DEPOSIT, Form.DEPOSIT_CANCEL, Form.DEPOSIT_RACE)
 """Scopes that lose a race or are cancelled, after they have stored signals outside, directly or through a method."""
 LAST_LISTENERS = (Form.FLAG, Form.TALLY, Form.GUARD, Form.STALL)
-"""Listeners without steps, at the end of the body. The code reads a flag before its last sleep, and a tally after it.
-A guard declines signals during that sleep, and a stall blocks for ever after its first."""
-PREFETCHES = (Form.PREFETCH, Form.PREFETCH_FLAG, Form.PREFETCH_LOSER)
-"""Helpers whose results no code reads. One resets a flag beside a nested task, and one loses a race with a scope."""
+"""Listeners without steps, at the end of the body. The code reads a flag before its last sleep. After it, the code
+asks if a tally is empty. A guard declines signals during that sleep, and a stall blocks for ever after its first."""
+PREFETCHES = tuple(form for form in Form if form.startswith("prefetch"))
+"""Helpers whose results the main code never reads."""
+HOLDERS = (*PREFETCHES, Form.BATCH, Form.STORE, Form.QUEUE)
+"""Background code that begins with the body, and can hold signals without an effect at its end. A batch reports only
+full groups of signals. The main code reports a stored signal, or the first of a queue, once."""
 LISTENERS = (Form.LISTEN, Form.LISTEN_LOCK, Form.LISTEN_CANCEL, Form.LISTEN_FAILURE, Form.LISTEN_BUG)
 CONCURRENT_FORMS = (Form.FAN_OUT, Form.AS_COMPLETED, Form.GATHER, Form.TASK_GROUP)
 REPEATED = (Form.LOOP, Form.REPEAT, Form.FAN_OUT, Form.AS_COMPLETED)
@@ -106,7 +116,8 @@ OWN_SIGNALS = {
     **dict.fromkeys(COLLECTORS, "item"),
     Form.COUNT: "vote",
     Form.DEADLINE: "bid",
-    **dict.fromkeys(PREFETCHES, "spare"),
+    **dict.fromkeys(HOLDERS, "spare"),
+    **dict.fromkeys((Form.PREFETCH_BATCH, Form.BATCH, Form.QUEUE), "part"),
 }
 
 Block = tuple["Statement", ...]

@@ -12,13 +12,15 @@ from .history import SDK_STATEMENT
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
 from .order import misordered
-from .program import CONCURRENT_FORMS, LAST_LISTENERS, LISTENERS, PREFETCHES, Form, walk
+from .program import CONCURRENT_FORMS, HOLDERS, LAST_LISTENERS, LISTENERS, Form, walk
 
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
 
 # The end of a scope may leave the signals of these unhandled.
-LISTABLE_FORMS = (Form.FLAG, Form.GUARD, Form.STALL, Form.PREFETCH_FLAG, Form.PREFETCH_LOSER)
+LEFTOVER_FORMS = (*LAST_LISTENERS, *HOLDERS)
+# The signal of a plain prefetch must go back to the buffer instead.
+LISTABLE_FORMS = tuple(form for form in LEFTOVER_FORMS if form is not Form.PREFETCH)
 
 # The SDKs refuse to retire a step that a signal has overlapped. An old worker can record that after the check.
 RETIRED_OVERLAP = "has received a signal during the retired step"
@@ -186,8 +188,6 @@ def _signals_received(expected: Expectation, seen: Observation) -> Iterator[Viol
 
 
 def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
-    for payload in seen.forgotten_flags:
-        yield Violation(Kind.LOST_SIGNAL, f"{payload} has only set a variable, and is not listed")
     for payload in seen.redelivered_signals:
         yield Violation(Kind.WRONG_SIGNAL, f"{payload} has reached a listener, and also the next run")
     for payload in seen.doubled_signals:
@@ -196,10 +196,12 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
     malformed = len(seen.consumed_signals) - len(valid)
     forms = {SDK_STATEMENT: Form.WAIT} | {it.id: it.form for it in case.program.statements()}
-    received = {payload for _, payload in _received(expected, seen)} | set(seen.listed_signals)
-    received |= {payload for id, payload in valid if forms[id] in LAST_LISTENERS and forms[id] is not Form.STALL}
+    used = {payload for _, payload in _received(expected, seen)} | set(seen.read_signals)
+    received = used | set(seen.listed_signals)
+    # A late signal of a tally may only repeat an earlier one.
+    received |= {payload for id, payload in valid if forms[id] is Form.TALLY and seen.read_signals}
     # A redrive would continue the helper with its signal.
-    received |= {payload for id, payload in valid if forms[id] in PREFETCHES and seen.status is Status.FAILED}
+    received |= {payload for id, payload in valid if forms[id] in LEFTOVER_FORMS and seen.status is Status.FAILED}
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
     # The same holds for one of several concurrent tasks or scopes.
     statements = list(case.program.statements())
@@ -209,7 +211,8 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     received |= {payload for _, payload in valid if payload in seen.stranded_signals}
     for id, payload in valid:
         # A failure leaves the other tasks behind, and the end of their scope stops them.
-        if payload in seen.listed_signals and forms[id] not in LISTABLE_FORMS and id not in in_tasks:
+        may_be_listed = id in in_tasks or (forms[id] in LISTABLE_FORMS and payload not in used)
+        if payload in seen.listed_signals and not may_be_listed:
             yield Violation(Kind.NEEDLESS_ITEM, f"statement {id} ({forms[id]}) has handled {payload}")
     if seen.accepted_signals == seen.buffered_signals + len(received) + malformed:
         return

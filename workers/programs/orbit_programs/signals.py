@@ -5,9 +5,9 @@ from typing import Any
 
 from .program import ITEMS, REPEATED, Block, Program
 
-NUMBERED = ("left", "right", "note", "go", "stop", "item", "vote", "bid", "spare")
+NUMBERED = ("left", "right", "note", "go", "stop", "item", "vote", "bid", "spare", "part")
 FIRST_PAYLOADS = {signal: 1000 * number for number, signal in enumerate(NUMBERED, 1)}
-COUNTED = ("vote", "bid")
+COUNTED = ("vote", "bid", "part")
 """The code counts these, so the hosts send more of them."""
 AWAITED = ("left", "right", "go")
 """A program ends only if each wait for one of these gets a signal."""

@@ -46,13 +46,10 @@ def test_step_follows_a_held_signal_only_after_its_release():
     assert read(*START, *taken(wait), *reversed(events), "StepCancelled main.block@1").open_items == []
 
 
-def test_flag_that_is_released_after_its_read_must_be_listed():
+def test_flag_that_is_released_after_its_read_is_not_read():
     held = (*START, *taken("main.flag1@1"), "StepSucceeded main.flag_check1@1")
-    assert read(*held, "WorkflowCreated run=2").forgotten_flags == []
-    assert read(*held, "ResultReleased main.flag1@1", "WorkflowCreated run=2").forgotten_flags == [1000]
-    listing = 'StepSucceeded main.unhandled_signal@g1  output="main.flag1@1"'
-    seen = read(*held, "ResultReleased main.flag1@1", listing, "WorkflowCreated run=2")
-    assert (seen.forgotten_flags, seen.listed_signals) == ([], [1000])
+    assert read(*held).read_signals == [1000]
+    assert read(*held, "ResultReleased main.flag1@1").read_signals == []
 
 
 def test_listed_signal_is_doubled_if_its_wait_has_returned_it_in_that_run():
@@ -63,16 +60,6 @@ def test_listed_signal_is_doubled_if_its_wait_has_returned_it_in_that_run():
     returned = "SignalReturned main.wait1@1 signal_seq=3"
     assert doubled(returned, listing) == doubled(listing, returned, "WorkflowCreated run=2") == [1000]
     assert doubled(listing) == doubled(returned, *START, *taken("main.wait1@1"), listing) == []
-
-
-def test_flag_stays_consumed_behind_a_late_one_that_a_step_has_followed():
-    def forgotten(*lines):
-        last = ("SignalConsumed main.flag1@2 signal_seq=4", "StepSucceeded main.flag1@2  output=1001")
-        start = (*START, "SignalReceived left", "StepSucceeded main.flag_check1@1")
-        return read(*start, *lines, "StepAdded main.flag1@2", *last, "WorkflowCreated run=2").forgotten_flags
-
-    assert forgotten("StepAdded main.step2@1", *taken("main.flag1@1")) == [1000, 1001]
-    assert forgotten(*taken("main.flag1@1"), "StepAdded main.step2@1") == []
 
 
 def test_tally_has_counted_only_the_signals_that_arrived_in_its_period():

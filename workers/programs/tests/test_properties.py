@@ -98,12 +98,15 @@ def test_signal_reaches_the_code_or_stays_buffered():
     assert not kinds(code, replace(both, buffered_signals=1)), "a consumed signal may return to the buffer"
 
 
-def test_signal_is_listed_only_if_its_handler_may_be_unfinished():
-    seen = completed(1, accepted_signals=1, consumed_signals=[(1, 5000)])
-    listed = replace(seen, listed_signals=[5000])
-    stall, tally = (program(statement(form, 1)) for form in ("stall", "tally"))
-    assert (kinds(stall, seen), kinds(stall, listed)) == ({Kind.LOST_SIGNAL}, set())
-    assert (kinds(tally, seen), kinds(tally, listed)) == (set(), {Kind.NEEDLESS_ITEM})
+def test_signal_of_background_code_is_listed_if_and_only_if_it_has_had_no_effect():
+    def verdicts(form, seen):
+        return [kinds(program(statement(form, 1)), it) for it in (seen, replace(seen, listed_signals=[5000]))]
+
+    unused = completed(1, accepted_signals=1, consumed_signals=[(1, 5000)])
+    for form in ("stall", "flag", "tally", "batch", "prefetch_callback"):
+        assert verdicts(form, unused) == [{Kind.LOST_SIGNAL}, set()]
+    assert verdicts("tally", replace(unused, read_signals=[5000])) == [set(), {Kind.NEEDLESS_ITEM}]
+    assert verdicts("batch", replace(unused, reports=[("0/1.0", 5000)])) == [set(), {Kind.NEEDLESS_ITEM}]
 
 
 def test_listed_signal_does_not_reach_a_later_wait():

@@ -4,8 +4,11 @@ import os
 from pathlib import Path
 
 import pytest
-from orbit_programs.generator import Host
+from builders import paid, program, statement, step
+from orbit_programs import simulated_host
+from orbit_programs.generator import Case, Host
 from orbit_programs.languages import LANGUAGES
+from orbit_programs.properties import violations
 from orbit_programs.runner import Runner
 
 WORKERS = Path(__file__).parents[2]
@@ -21,7 +24,28 @@ def test_programs_have_the_properties(language, host):
     assert runner.counts["completed"] > PROGRAMS[host] / 3
 
 
-@pytest.mark.parametrize("seed", [4207, 7688], ids=["failure beside an unread helper", "order of returned signals"])
-def test_go_passes_a_rare_case(seed):
-    runner = Runner(os.environ["ORBIT_BIN"], LANGUAGES["go"](WORKERS / "go"), Host.SIMULATED, max_shrinks=0)
-    assert list(runner.failures(range(seed, seed + 1))) == []
+def failure_beside_an_unread_helper():
+    keyed_scope = statement("scope", 5, [statement("call", 6, is_keyed=True)])
+    timed_wait = statement("race_timer", 12, [statement("malformed_wait", 13)])
+    body = (
+        statement("deadline", 15),
+        statement("malformed_wait", 1),
+        statement("listen", 2, [statement("call", 3), step(4)], [keyed_scope, statement("publish", 7)]),
+        statement("scope", 8, [statement("call", 9), step(10)]),
+        statement("gather", 11, [timed_wait], [statement("decline", 14)]),
+    )
+    return Case(4207, program(*body))
+
+
+def order_of_returned_signals():
+    scopes = [statement("scope", 4, [statement("wait", 5)]), statement("scope", 6, [statement("publish", 7)])]
+    loop = statement("scope", 2, [statement("loop", 3, scopes), paid(8)])
+    body = (statement("prefetch_loser", 10), statement("select_group", 1), loop, statement("stall", 9))
+    return Case(7688, program(*body, runs=2))
+
+
+@pytest.mark.parametrize("rare_case", [failure_beside_an_unread_helper, order_of_returned_signals])
+def test_go_passes_a_rare_case(rare_case, tmp_path):
+    case = rare_case()
+    [seen] = simulated_host.run(os.environ["ORBIT_BIN"], LANGUAGES["go"](WORKERS / "go"), [case], tmp_path)
+    assert violations(case, seen) == []

@@ -133,7 +133,7 @@ func valueOf(winner orbit.AnyFuture, err error) (int, error) {
 // program registers a function. A description of its input has no equivalent in Go.
 func program(name, input string, retired []string, code func(*Flow, Order) (int, error)) {
 	uses := []orbit.Dependency{chargeTask, quoteTask, refund, dated}
-	for _, signal := range []string{"left", "right", "note", "go", "stop", "item", "vote", "bid", "spare"} {
+	for _, signal := range []string{"left", "right", "note", "go", "stop", "item", "vote", "bid", "spare", "part"} {
 		signals[signal] = orbit.SignalRef[int](signal)
 		uses = append(uses, signals[signal])
 	}

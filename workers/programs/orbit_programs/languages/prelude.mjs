@@ -48,12 +48,12 @@ export const refund = worker.task("refund", { version }, (step) => record({ refu
 
 const numbered = (name) => signalRef(name, { payload: z.number() });
 export const [left, right, note, go, stop, item] = ["left", "right", "note", "go", "stop", "item"].map(numbered);
-export const [vote, bid, spare] = ["vote", "bid", "spare"].map(numbered);
+export const [vote, bid, spare, part] = ["vote", "bid", "spare", "part"].map(numbered);
 export const dated = signalRef("dated", { payload: Quote });
 
 /** Registers a function. A refusal must not keep the other programs from running. */
 export function program(name, options, code) {
-  const uses = [chargeTask, quoteTask, refund, left, right, note, go, stop, item, vote, bid, spare, dated];
+  const uses = [chargeTask, quoteTask, refund, left, right, note, go, stop, item, vote, bid, spare, part, dated];
   try {
     functions.push(worker.function(name, { version, uses, ...options }, code));
   } catch ({ message }) {

@@ -110,13 +110,13 @@ def refund(step: dict[str, Any]) -> None:
 
 
 left, right, note, go, stop, item = (Signal(name, int) for name in ("left", "right", "note", "go", "stop", "item"))
-vote, bid, spare = (Signal(name, int) for name in ("vote", "bid", "spare"))
+vote, bid, spare, part = (Signal(name, int) for name in ("vote", "bid", "spare", "part"))
 dated = Signal("dated", Quote)
 
 
 def program(name: str, retired: Sequence[str]) -> Callable[[Code], None]:
     """Registers a function. A refusal must not keep the other programs from running."""
-    signals = (left, right, note, go, stop, item, vote, bid, spare, dated)
+    signals = (left, right, note, go, stop, item, vote, bid, spare, part, dated)
     register = worker.function(name, uses=[charge, quote, refund, *signals], retired=retired)
 
     def decorate(code: Code) -> None:
