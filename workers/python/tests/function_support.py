@@ -107,3 +107,11 @@ async def unhandled(execution):
     """The payloads of the signals that the SDK has reported as unhandled in the first run."""
     outputs = {it["step"]: it.get("output") async for it in execution.history(run=1) if it["type"] == "StepSucceeded"}
     return sorted(outputs[wait] for step, wait in outputs.items() if ".unhandled_signal@" in step)
+
+
+async def buffered_again(execution):
+    """The payloads of the signals that have gone back to the buffer in the first run, and have stayed there."""
+    events = [it async for it in execution.history(run=1)]
+    payloads = {it["seq"]: it.get("payload") for it in events if it["type"] == "SignalReceived"}
+    last = {it["signal_seq"]: it["type"] for it in events if it["type"] in ("SignalConsumed", "SignalReturned")}
+    return [payloads[seq] for seq, kind in last.items() if kind == "SignalReturned"]

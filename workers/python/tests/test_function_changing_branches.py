@@ -3,6 +3,8 @@
 import asyncio
 import heapq
 import logging
+from collections import defaultdict
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -40,6 +42,24 @@ def pay(cart, cents):
     cart.deposit(cents)
 
 
+class Deposit:
+    def __init__(self, cart):
+        cart.deposit(1)
+
+
+CART = ContextVar("cart")
+
+
+def through_an_alias(cart):
+    deposit = cart.deposit
+    deposit(1)
+
+
+def drain(numbers):
+    for _ in numbers:
+        break
+
+
 def advance(machine):
     machine.step(1)
 
@@ -54,6 +74,10 @@ def changing(ctx, cart, items, done):
     deposit = cart.deposit
     handlers = {"pay": deposit}
     till = Till()
+    numbers = iter(range(9))
+    queue = asyncio.Queue()
+    groups = defaultdict(list)
+    task = asyncio.current_task() if ctx else None
     return {
         "method": lambda: cart.deposit(1),
         "method of a member": lambda: cart.items.sort(),
@@ -71,6 +95,15 @@ def changing(ctx, cart, items, done):
         "event": lambda: done.set(),
         "comprehension": lambda: [cart.deposit(it) for it in (1, 2)],
         "argument of an action": lambda: ctx.publish("total", pay(cart, 1)),
+        "constructor": lambda: Deposit(cart),
+        "unbound built-in method": lambda: list.append(items, 1),
+        "unbound method of a library": lambda: asyncio.Queue.put_nowait(queue, 1),
+        "reflection": lambda: getattr(cart, "DEPOSIT".lower())(1),
+        "alias of a method": lambda: through_an_alias(cart),
+        "iterator": lambda: drain(numbers),
+        "missing key": lambda: groups[1],
+        "context variable": lambda: CART.get().deposit(1),
+        "cancel": lambda: task.cancel(),
     }
 
 

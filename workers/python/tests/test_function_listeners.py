@@ -219,8 +219,10 @@ async def test_overwritten_or_repeated_signal_is_not_listed(app, signals, end):
     assert await unhandled(app.execution) == []
 
 
-@pytest.mark.parametrize("is_alarming", [lambda beats: not beats, lambda beats: len(beats) > 3])
-async def test_signal_that_the_code_has_counted_is_not_listed(app, is_alarming):
+@pytest.mark.parametrize(
+    ("is_alarming", "listed"), [(lambda beats: not beats, []), (lambda beats: len(beats) > 3, [1, 2, 3])]
+)
+async def test_counted_signals_are_listed_unless_their_count_has_an_effect(app, is_alarming, listed):
     async def code(_, ctx):
         beats = []
         on(ctx, B, beats.append)
@@ -234,7 +236,7 @@ async def test_signal_that_the_code_has_counted_is_not_listed(app, is_alarming):
         ctx.continue_as_new(None)
 
     assert await resume_after(app, code, [("b", 1), ("b", 2), ("b", 3), ("close", 0)]) == []
-    assert await unhandled(app.execution) == []
+    assert await unhandled(app.execution) == listed
 
 
 async def test_signal_that_a_closure_has_missed_is_listed(app):

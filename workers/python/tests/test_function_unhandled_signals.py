@@ -125,6 +125,7 @@ async def test_each_stopped_task_of_a_listener_is_listed(app, either, take):
             async with changed:
                 changed.notify_all()
                 await changed.wait_for(lambda: number == 8)
+            await ctx.step("charge", abs, number)
 
         changed = asyncio.Condition()
         while True:
@@ -144,7 +145,13 @@ async def test_listener_that_is_back_at_its_wait_is_not_listed(app, take):
 
 @pytest.mark.parametrize(
     ("source", "is_stuck", "listed"),
-    [("queue", False, []), ("timeout", False, []), ("event", False, []), ("queue", True, [6, 7]), ("event", True, [6])],
+    [
+        ("queue", False, []),
+        ("timeout", False, []),
+        ("event", False, []),
+        ("queue", True, [6, 7]),
+        ("event", True, [6, 7]),
+    ],
 )
 async def test_consumer_is_listed_with_its_backlog_unless_it_is_idle(app, either, source, is_stuck, listed):
     async def serve(ctx):
@@ -166,10 +173,13 @@ async def test_consumer_is_listed_with_its_backlog_unless_it_is_idle(app, either
 
 
 @pytest.mark.parametrize("is_awaited", [False, True])
-async def test_cancelled_handler_is_not_listed(app, is_awaited):
+@pytest.mark.parametrize(("has_acted", "listed"), [(True, []), (False, [7])])
+async def test_cancelled_handler_is_listed_unless_it_has_acted(app, is_awaited, has_acted, listed):
     async def code(_, ctx):
         async def listen():
             await job(ctx)
+            if has_acted:
+                await ctx.publish("started", True)
             await OBSTACLES["timeout"](ctx)
 
         task = asyncio.create_task(listen())
@@ -179,7 +189,7 @@ async def test_cancelled_handler_is_not_listed(app, is_awaited):
             with suppress(asyncio.CancelledError):
                 await task
 
-    assert await run(app, code, [("b", 7)]) == (None, [])
+    assert await run(app, code, [("b", 7)]) == (None, listed)
 
 
 @pytest.mark.parametrize("take", JOBS)
@@ -212,6 +222,7 @@ async def store_if_approved(ctx):
         cents = await job_of_race(ctx)
         if await asyncio.wait_for(ctx.wait_for_signal("approval", A), 3600):
             approved.append(cents)
+            await ctx.publish("approved", approved)
 
 
 async def act_if_approved(ctx):
@@ -305,7 +316,8 @@ async def listen_after_start(ctx):
 @pytest.mark.parametrize("signals", ["b", "ba", "bab"])
 @pytest.mark.parametrize("listen", [alternate, dispatch, dispatch_natively, listen_after_start])
 async def test_idle_listener_of_several_signals_is_not_listed(app, listen, signals):
-    assert await run(app, with_background(listen), [(it, 7) for it in signals]) == (None, [])
+    is_without_effect = listen is listen_after_start and signals == "b"
+    assert await run(app, with_background(listen), [(it, 7) for it in signals]) == (None, [7] * is_without_effect)
 
 
 async def test_handler_that_has_got_its_approval_is_not_listed(app, either):

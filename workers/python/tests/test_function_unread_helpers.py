@@ -3,6 +3,7 @@
 import asyncio
 
 import pytest
+from function_support import buffered_again
 from test_function_listeners import CLOSE
 from test_function_signals import A, B
 from test_function_unhandled_signals import job, job_of_native_race, job_of_race, run
@@ -32,9 +33,9 @@ async def test_signal_of_a_loser_that_has_only_paused_is_listed(app, either, pau
     assert (result, listed) == expected
 
 
-@pytest.mark.parametrize("pauses", [False, True])
-@pytest.mark.parametrize(("returns_value", "expected"), [(True, [1]), (False, [])])
-async def test_loser_that_may_have_stored_its_signal_is_listed_if_its_value_is_unread(
+@pytest.mark.parametrize(("pauses", "expected"), [(False, []), (True, [1])])
+@pytest.mark.parametrize("returns_value", [False, True])
+async def test_loser_that_may_have_stored_its_signal_returns_it_unless_it_has_paused(
     app, either, pauses, returns_value, expected
 ):
     async def code(_, ctx):
@@ -54,6 +55,7 @@ async def test_loser_that_may_have_stored_its_signal_is_listed_if_its_value_is_u
         return done.pop().result()
 
     assert await run(app, code, [("b", 2), ("a", 1)], either) == (2, expected)
+    assert await buffered_again(app.execution) == ([] if pauses else [1])
 
 
 async def test_cancelled_gather_returns_the_signal_of_a_task_that_had_finished_before(app, either):
@@ -133,16 +135,13 @@ class Inbox:
 @pytest.mark.parametrize(
     ("helper", "expected"),
     [
-        *((it, (1, [])) for it in ("tagged", "raced", "scoped", "after_a_step")),
+        *((it, (1, [])) for it in ("tagged", "raced", "scoped", "after_a_step", "discarded")),
         *((it, (2, [1])) for it in ("stamped", "in_doubt", "in_a_task", "raced_in_doubt")),
-        *((it, (2, [1])) for it in ("with_a_flag", "filtered", "announced")),
-        *((it, (2, [])) for it in ("stored", "discarded", "published", "processed")),
+        *((it, (2, [1])) for it in ("with_a_flag", "filtered", "announced", "stored", "published")),
+        ("processed", (2, [])),
     ],
 )
 async def test_signal_of_an_unread_helper_goes_back_or_is_listed(app, either, helper, end, loses, expected):
-    if loses and helper == "discarded":
-        expected = 1, []
-
     async def code(_, ctx):
         async def prefetch():
             task = asyncio.create_task(getattr(Inbox(ctx), helper)())
@@ -164,8 +163,8 @@ async def test_signal_of_an_unread_helper_goes_back_or_is_listed(app, either, he
 
 
 @pytest.mark.parametrize("loses", [False, True], ids=["unawaited", "loser"])
-@pytest.mark.parametrize(("returns_batch", "listed"), [(True, [1, 2, 3]), (False, [])], ids=["helper", "listener"])
-async def test_all_signals_of_an_unread_batch_are_listed(app, either, loses, returns_batch, listed):
+@pytest.mark.parametrize("returns_batch", [True, False], ids=["helper", "listener"])
+async def test_all_signals_of_an_unread_batch_are_listed(app, either, loses, returns_batch):
     async def code(_, ctx):
         batch = []
 
@@ -182,4 +181,4 @@ async def test_all_signals_of_an_unread_batch_are_listed(app, either, loses, ret
             await ctx.step("work", lambda: 0)
         return 0
 
-    assert await run(app, code, [("b", 1), ("b", 2), ("b", 3)], either) == (0, listed)
+    assert await run(app, code, [("b", 1), ("b", 2), ("b", 3)], either) == (0, [1, 2, 3])

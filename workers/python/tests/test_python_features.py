@@ -7,8 +7,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 from orbit_sdk import _json, testing
-from orbit_sdk._functions.outer_writes import may_write_outside, writes_when_resumed
-from orbit_sdk._functions.unread_helpers import _returns_constants
+from orbit_sdk._functions.outer_writes import may_write_outside, plainly_writes_when_resumed
 from test_function_replay import Run
 
 if TYPE_CHECKING:
@@ -113,7 +112,7 @@ def test_merged_loads_do_not_hide_a_change():
 
     coroutine = assign(Cart(), 1)
     coroutine.send(None)
-    assert writes_when_resumed(coroutine).plainly_writes
+    assert plainly_writes_when_resumed(coroutine)
     coroutine.close()
 
 
@@ -125,12 +124,6 @@ def test_inner_function_uses_only_the_attributes_that_it_names():
 
     cart = Cart()
     assert not may_write_outside(body)
-
-
-@pytest.mark.parametrize("value", ["None", "True", "''", "-1", "7", "'done'"])
-def test_constant_result_is_recognised(value):
-    assert _returns_constants(eval(f"lambda: {value}").__code__)
-    assert not _returns_constants(eval(f"lambda x: x or {value}").__code__)
 
 
 def test_frozendict_is_encoded_like_a_dict():

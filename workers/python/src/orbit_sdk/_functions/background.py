@@ -1,8 +1,9 @@
-"""Finds the work and the exceptions of tasks that nobody awaits."""
+"""Starts the task of each scope, and finds the work and the exceptions of tasks that nobody awaits."""
 
+import contextvars
 import logging
 import traceback
-from collections.abc import Iterator
+from collections.abc import Awaitable, Callable, Iterator
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
@@ -11,9 +12,10 @@ from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .._handler import Handler, Options
 from .journal import EFFECTS
-from .loop import Scope, Task
+from .loop import SCOPE, Scope
 from .names import digest, name_of
 from .step import UNKNOWN_LINE, Request, StepFailed, source_line
+from .task import Task
 
 if TYPE_CHECKING:
     from .replay import Replay
@@ -26,12 +28,30 @@ WAITS = ("await", "sleep", "sleep_until")
 LISTING = "unhandled_failure"
 
 
+def spawn(
+    replay: Replay, scope: Scope, code: Callable[[Scope], Awaitable[None]], variables: contextvars.Context
+) -> None:
+    async def run() -> None:
+        try:
+            if not scope.is_closed or scope.has_returned:
+                await code(scope)
+        except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the activation
+            # Outside the loop, this is the garbage collector.
+            if replay.loop.is_running() and not (
+                scope.is_closed or replay.failure or replay.listeners.has_ended(scope)
+            ):
+                replay.on_bug(error)
+
+    variables.run(SCOPE.set, scope)
+    replay.loop.create_task(run(), context=variables)
+
+
 def note_start(replay: Replay, request: Request) -> None:
     request.turn = replay.turn
     replay.listeners.note_start(request)
     replay.losers.note_start()
-    replay.unread_helpers.note_start(request)
-    replay.carry_over.note_start(request)
+    replay.log.note_start(request)
+    replay.pending.note_start(request)
     waiting = request if request.kind in WAITS else None
     while waiting:
         if waiting.task:
@@ -76,7 +96,7 @@ def check_too_late(replay: Replay, request: Request) -> None:
         inner = Scope(request.key, request.kind, request.scope)
         inner.has_returned = True
         replay.loop.close_scope(inner)
-        replay.spawn(inner, request.enter, request.variables)
+        spawn(replay, inner, request.enter, request.variables)
 
 
 def _describe_unfinished(request: Request) -> str:

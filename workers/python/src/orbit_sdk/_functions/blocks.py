@@ -59,7 +59,7 @@ def continue_as_new(replay: Replay, request: Request, input: object) -> None:
 
     def entry() -> pb.FunctionEntry | None:
         # A signal that has only set a variable is listed instead.
-        if state and (replay.turn > turn or not replay.carry_over.has_candidates) and state.has_changed():
+        if state and (replay.turn > turn or not replay.pending.has_recent_signal) and state.has_changed():
             replay.fail(
                 f"continue_as_new at {request.spec['source']} took its input before a listener had finished and "
                 "changed a variable, so the next run could lack that change; pass a function, as in "
@@ -73,15 +73,15 @@ def continue_as_new(replay: Replay, request: Request, input: object) -> None:
             return None
         if not (returned := _return_entry(replay, request.scope, value)):
             return None
-        replay.carry_over.continue_with(returned.payload)
         spec = {name: value for name, value in request.spec.items() if name not in ("digest", "excerpt")}
         spec |= journal.input_fields(returned.payload)
         return pb.FunctionEntry(action="add", step=request.key, spec=_json.encode(spec), payload=returned.payload)
 
     if not request.scope.is_closed:
         replay.journal.unrequested.pop(request.key, None)
-    # A trial cannot run inside a task.
-    finish(replay, request.scope, entry, is_now=not replay.carry_over.has_candidates)
+        replay.pending.note_start(request)
+    # The tasks that a signal has just woken may yet change the input.
+    finish(replay, request.scope, entry, is_now=not replay.pending.has_recent_signal)
 
 
 def check_awaited(replay: Replay, scope: Scope) -> None:
@@ -146,7 +146,7 @@ class Repeat:
         spec = {"kind": "iteration", "source": self._request.spec["source"]}
         while not output["done"]:
             enter = partial(self._enter, output["value"])
-            request = Request(scope, self._request.name, f"{scope.key}#{number}", spec, enter=enter)
+            request = Request(scope, self._request.name, f"{scope.key}#{number}", spec, enter=enter, body=self._body)
             output, number = await Step(self._replay, request), self._next_iteration(scope.key, number)
         self._replay.expect_result(scope)
 

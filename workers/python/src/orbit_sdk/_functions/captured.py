@@ -8,7 +8,7 @@ import inspect
 import re
 import struct
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from contextlib import suppress
 from contextvars import ContextVar
 from datetime import date, time, timedelta, tzinfo
@@ -20,6 +20,7 @@ from operator import attrgetter, itemgetter
 from types import (
     BuiltinFunctionType,
     CellType,
+    CodeType,
     FrameType,
     FunctionType,
     GenericAlias,
@@ -27,7 +28,7 @@ from types import (
     ModuleType,
     UnionType,
 )
-from typing import Any
+from typing import Any, cast
 from uuid import UUID
 
 from .names import digest
@@ -36,6 +37,8 @@ from .names import digest
 MAX_OBJECTS = 500
 MAX_MEMBERS = 5000
 MAX_DIGEST_MEMBERS = 16
+# A trial compares this many of the values that a body may read, nearest first.
+MAX_VISIBLE = 300
 
 SCALARS = frozenset({type(None), bool, int, float, str, bytes})
 OPAQUE = (type, ModuleType, Enum, Logger, LoggerAdapter, asyncio.AbstractEventLoop)
@@ -169,6 +172,58 @@ def _attributes(value: Any) -> list[Any]:
         with suppress(AttributeError):
             found.append(slot.__get__(value))
     return found
+
+
+def visible_state(body: object, shared: Container[int] = ()) -> tuple[list[object], set[int]]:
+    """The plain values that a body may read, and the ids of the objects that hold them. It skips the `shared` ids.
+
+    If its code names members of an object, as in `state.total` or `state["total"]`, only those count.
+    """
+    values: list[object] = []
+    names: set[str] = set()
+    seen: set[int] = set()
+    pending = deque([body])
+    for _ in range(MAX_VISIBLE):
+        if not pending:
+            break
+        kind = type(value := pending.popleft())
+        if isinstance(function := value.__func__ if type(value) is MethodType else value, FunctionType):
+            names |= _names_in(function.__code__)
+        if issubclass(kind, (*IMMUTABLE, Enum)):
+            values.append(value)
+        elif issubclass(kind, asyncio.Future):
+            values.append(asyncio.Future.done(cast(asyncio.Future[Any], value)))
+        elif id(value) not in seen and id(value) not in shared:
+            seen.add(id(value))
+            pending += islice(_named_members(value, names) or _state(value), MAX_VISIBLE)
+    return values, seen
+
+
+def _named_members(value: Any, names: set[str]) -> list[Any]:
+    """Also adds the names in the methods that the code uses."""
+    if issubclass(kind := type(value), dict):
+        return [dict.__getitem__(value, name) for name in sorted(names) if dict.__contains__(value, name)]
+    if issubclass(kind, (*OPAQUE, *TRANSPARENT, *CONTAINERS)) or is_own(kind):
+        return []
+    added = names.copy()
+    while added:
+        members = (getattr(it := inspect.getattr_static(kind, name, None), "fget", it) for name in added)
+        added = {name for it in members if type(it) is FunctionType for name in _names_in(it.__code__)} - names
+        names |= added
+    fields = {slot.__name__ for slot in _slots(kind)}
+    with suppress(AttributeError):
+        fields.update(object.__getattribute__(value, "__dict__"))
+    found = []
+    for name in sorted(fields & names):
+        with suppress(AttributeError):
+            found.append(object.__getattribute__(value, name))
+    return found
+
+
+@functools.lru_cache(maxsize=1000)
+def _names_in(code: CodeType) -> frozenset[str]:
+    inner = (_names_in(it) for it in code.co_consts if type(it) is CodeType)
+    return frozenset(code.co_names).union((it for it in code.co_consts if type(it) is str), *inner)
 
 
 def cells_of(function: object) -> tuple[CellType, ...]:

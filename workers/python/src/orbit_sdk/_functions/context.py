@@ -130,7 +130,7 @@ class FunctionContext:
             function = _ignore_input(body) if input is ... else body
             request.handler = Handler(function, self._replay.function._options, hints.decoder)
             request.handler.is_final = partial(_is_final, request, final_errors)
-            self._note_captures(request, body)
+            self._note_body(request, body)
         return Step(self._replay, request)
 
     def start[In](self, name: str, target: Target[In, Any], input: In, **options: Unpack[StartOptions]) -> Step[str]:
@@ -243,7 +243,7 @@ class FunctionContext:
         with self._request("scope", name, settings, RetriedScopeOptions) as request:
             request.decode = hints.decoder(hints.output_type(body))
             request.enter = RetriedScope(self._replay, request, body, final_errors).run
-            self._note_captures(request, body)
+            self._note_body(request, body)
         return Step(self._replay, request)
 
     def race[T](self, name: str, *steps: Step[T], **options: Unpack[BlockOptions]) -> Step[RaceResult[T]]:
@@ -251,6 +251,8 @@ class FunctionContext:
         with self._request("race", name, options, BlockOptions) as request:
             race = blocks.Race(self._replay, steps)
             request.enter, request.decode = race.run, race.decode
+            request.body = [it._request.body for it in steps if it._request.body is not None] or None
+            request.has_timer = any(it._request.kind == "sleep" for it in steps)
         return Step(self._replay, request)
 
     def repeat[T, Out](
@@ -259,7 +261,7 @@ class FunctionContext:
         """Calls `body` with the state that it last returned, until it returns `Done`. Only one iteration replays."""
         with self._request("repeat", name, options, BlockOptions, state) as request:
             repeat = blocks.Repeat(self._replay, request, body)
-            request.enter, request.decode = repeat.run, repeat.decode
+            request.enter, request.decode, request.body = repeat.run, repeat.decode, body
         return Step(self._replay, request)
 
     def publish(self, name: str, value: object, **options: Unpack[NameOptions]) -> Step[None]:
@@ -307,8 +309,9 @@ class FunctionContext:
             request.spec["target"], request.decode = wait, lambda value, path: None
         return Step(self._replay, request)
 
-    def _note_captures(self, request: Request, body: Callable[..., Any]) -> None:
-        """Without an input or a key, only these values tell the steps of a loop apart."""
+    def _note_body(self, request: Request, body: Callable[..., Any]) -> None:
+        """Without an input or a key, only the captured values tell the steps of a loop apart."""
+        request.body = body
         is_anonymous = request.user_key is None and "excerpt" not in request.spec
         if is_anonymous and (values := captured.body_digest(body, self._replay.function.code)):
             request.spec["excerpt"] = journal.CAPTURES + values

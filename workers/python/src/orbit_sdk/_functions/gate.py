@@ -10,10 +10,11 @@ from dataclasses import dataclass
 
 from .._gen import worker_pb2 as pb
 from .journal import BLOCKS, EFFECTS
-from .loop import Scope, Task
+from .loop import Scope
 from .names import blocks_around
 from .signals import is_competing
 from .step import Request
+from .task import Task
 
 # Each costs a commit, so a larger group of waits goes at once.
 MAX_COMPETING_WAITS = 16

@@ -1,7 +1,7 @@
 """The recorded steps that the code has not yet requested, and their comparison with its requests."""
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Container, Iterable, Iterator
 from itertools import chain, combinations, islice
 from typing import Any
 
@@ -105,6 +105,8 @@ class Journal:
         self.internal: dict[str, pb.FunctionStep] = {}
         # The steps of finished blocks, if the replay enters those.
         self.inner: dict[str, dict[str, Any]] = {}
+        # In a trial without a signal, the keys of the steps that it has led to. Other steps must not get them.
+        self.reserved: Container[str] = ()
         # Recorded steps whose body has now captured other values, by `SCOPE.NAME` and the recorded `excerpt`.
         self._displaced: dict[tuple[str, str], str] = {}
         for step in steps:
@@ -173,6 +175,8 @@ class Journal:
         """Gives the request its key in the scope, or the key that was recorded under its former name."""
         name, was = request.name, request.was
         if request.user_key is None:
+            while self.reserved and f"{scope.key}.{name}@{scope.counts.get(name, 0) + 1}" in self.reserved:
+                scope.count(name)
             former = str(scope.counts.get(was or name, 0) + 1)
             instance = str(scope.count(name))
         else:

@@ -17,10 +17,11 @@ from typing import TYPE_CHECKING, Any
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .background import WORK, is_poll_with_new_lock, log
-from .loop import Scope, Task, current_task
+from .loop import Scope
 from .losers import loser_around
 from .names import blocks_around, is_internal, name_path
 from .step import Request, step_of
+from .task import Task, current_task
 from .unfinished import is_at_queue, place_of, unfinished_waits
 
 if TYPE_CHECKING:
@@ -127,12 +128,13 @@ class Listeners:
         # For each block whose result is not yet delivered, the newest wait of each name path that has taken a signal.
         self._taken: defaultdict[str, dict[str, str]] = defaultdict(dict)
 
-    def note_waits(self, steps: Iterable[pb.FunctionStep]) -> None:
-        """Takes the steps of the finished blocks."""
-        for step in steps:
-            if (spec := _json.parse(step.spec))["kind"] == "await" and not is_internal(step.step):
+    def note_waits(self, steps: Iterable[pb.FunctionStep], *, are_finished: bool = True) -> None:
+        """Takes the steps of the finished blocks, or the others. A sample has a name path in only one of them."""
+        for step in (it for it in steps if not is_internal(it.step)):
+            self._replay.pending.note_kind(step.step, (spec := _json.parse(step.spec))["kind"])
+            if spec["kind"] == "await":
                 self._note_wait(step.step, spec)
-                if step.seq and not step.HasField("error_code"):
+                if are_finished and step.seq and not step.HasField("error_code"):
                     self._note_taken(step.step)
 
     def _note_wait(self, key: str, spec: dict[str, Any]) -> None:
@@ -190,6 +192,12 @@ class Listeners:
         """The keys of the waits that have taken the signals of the newest result."""
         return self._delivered.keys if self._delivered and self._is_signal else []
 
+    def first_waits_in(self, block: str) -> list[str]:
+        """The keys of the first waits of each name. A sample of the journal lacks the steps of older blocks."""
+        prefix = f"{name_path(block)}."
+        paths = (it.removeprefix(prefix) for it in self._wait_paths if it.startswith(prefix))
+        return [f"{block}.{path.replace('.', '@1.')}@1" for path in paths]
+
     def _new_handling(self, request: Request, keys: list[str]) -> Handling:
         if request.kind == "await":
             self._note_wait(request.key, request.spec)  # Another wait with its name may be for another signal.
@@ -205,6 +213,7 @@ class Listeners:
 
     def _note_resume(self, task: Task) -> None:
         """A task takes over the handling of the result that wakes it, unless it is in the middle of another."""
+        self._replay.pending.note_resume(task)
         own, new = task.handling, self._delivered
         if task.awaits_lock:
             task.awaits_lock, task.lock_turn = False, self._replay.turn
@@ -282,10 +291,12 @@ class Listeners:
                 return False
             self._report_polls(scope)
             if entry := self._endings[scope].entry():
-                unfinished = unfinished_waits(replay, scope, partial(self._is_handler, scope))
-                replay.end(scope, entry, [*unfinished, *replay.carry_over.unused])
+                replay.end(scope, entry, list(unfinished_waits(replay, scope, partial(self._is_handler, scope))))
         del self._endings[scope]
         return True
+
+    def ending_of(self, key: str) -> Ending | None:
+        return next((ending for scope, ending in self._endings.items() if scope.key == key), None)
 
     def review(self) -> bool:
         """Runs when the code is blocked. True if it has ended a scope."""

@@ -3,7 +3,8 @@
 The later wait replaces that of the loser, which is cancelled. The loser does not notice: it waits anew, in another
 step, if the code awaits it again. The recorded STEP_CANCELLED puts a replay into the same state.
 
-In a branch that may change outer state, a signal that a loser has received cannot go back. It becomes an open item.
+A signal that a loser has received goes back for the later wait only if the loser cannot have changed outer state, or if a
+trial shows that the change had no effect. Otherwise `unused_signals` decides at the end of the scope.
 """
 
 import asyncio
@@ -13,10 +14,12 @@ from typing import TYPE_CHECKING, Any
 
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
-from .loop import Scope, Task
+from .loop import Scope
 from .outer_writes import may_write_when_resumed
 from .signals import is_collected
 from .step import Request, step_of
+from .task import Task
+from .unused_signals import had_no_effect
 
 if TYPE_CHECKING:
     from .replay import Replay
@@ -75,7 +78,7 @@ class Losers:
         if result.error_code == "STEP_CANCELLED" and any(it.has_lost for it in request.lineage()):
             self._replaced.append(request)
             return True
-        if request.revocable_seq or (not result.HasField("error_code") and is_collected(request)):
+        if request.revocable_seq:
             self._note_signal(request)
         return False
 
@@ -85,8 +88,8 @@ class Losers:
         member, loser = wait.task if gathers else None, loser_around(wait)
         if not (holder := loser or member):
             return
-        if any(may_write_when_resumed(it.get_coro()) for it in tasks[: tasks.index(holder) + 1]):
-            self._stored += [wait] if loser and wait.revocable_seq else []
+        if any(it.has_callback or may_write_when_resumed(it.get_coro()) for it in tasks[: tasks.index(holder) + 1]):
+            self._stored += [wait] if loser else []
             return
         # This signal may complete a `gather`, and so pass the earlier ones on to the loser.
         for taken in [it for it in self._taken if loser and it.is_gathered and loser in it.wait.lineage()]:
@@ -127,7 +130,7 @@ class Losers:
         losing = [it for it in waits if loser_around(it)]
         rivals = [it for it in waits if it not in losing]
         self._taken = [it for it in self._taken if it.is_unused or it.is_gathered]
-        for taken in [it for it in self._taken if it.is_unused and it.wait.revocable_seq]:
+        for taken in [it for it in self._taken if it.is_unused]:
             # The node can stop the branch of a race at any moment, and would then leave the signal in it.
             if _rival_of(taken.wait, rivals) or any(it.kind == "race" for it in taken.wait.scope.chain()):
                 self._take_back(taken)
@@ -145,23 +148,16 @@ class Losers:
             if _rival_of(wait, [it for it in rivals if not loser_around(it)]):
                 self._stored.remove(wait)
                 is_finished = wait.task and wait.task.has_finished
-                if is_finished and any(it.is_abandoned for it in wait.lineage()) and replay.carry_over.is_idle(wait):
+                if is_finished and any(map(_is_left_behind, wait.lineage())) and had_no_effect(replay, wait):
                     return wait
         return None
 
     def give_back_in(self, scope: Scope) -> None:
         """Precedes the entry that ends the scope. `UnreadResults` does the same for a task that is only a step."""
-        for taken in self._unused_in(scope):
-            if taken.wait.revocable_seq and not step_of(taken.holder):
+        for taken in self._taken:
+            if taken.wait.scope is scope and taken.is_unused and not step_of(taken.holder):
                 scope.given_back.add(taken.wait.key)
                 self._replay.emit_cancel(taken.wait)
-
-    def kept_in(self, scope: Scope) -> list[str]:
-        """The keys of the waits whose signals no code has used, and that cannot go back."""
-        return [it.wait.key for it in self._unused_in(scope) if not it.wait.revocable_seq]
-
-    def _unused_in(self, scope: Scope) -> list[_Taken]:
-        return [it for it in self._taken if it.wait.scope is scope and it.is_unused]
 
     def _is_abandoned(self, wait: Request) -> bool:
         holder = self._finished.get(wait)
@@ -197,6 +193,11 @@ class Losers:
         wait.revocable_seq = 0
         self._replay.journal.assign_key(wait, wait.scope)
         self._replay.start(wait)
+
+
+def _is_left_behind(task: Task) -> bool:
+    """True also for a finished loser that only its done-callback has seen."""
+    return task.is_abandoned or (task.has_callback and task.has_lost and not (task.readers or task.is_watched))
 
 
 def _rival_of(loser: Request, waits: list[Request]) -> Request | None:

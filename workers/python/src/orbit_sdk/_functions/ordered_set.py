@@ -10,7 +10,8 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from . import captured
-from .loop import Loop, Task
+from .loop import Loop
+from .task import Task
 
 
 class OrderedSet(set[Any]):

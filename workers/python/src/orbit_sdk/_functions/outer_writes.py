@@ -4,12 +4,15 @@ Code counts as harmless only if it assigns to no outer variable, and either reac
 that could change one. Its helpers count with it. Globals are no state, because they outlive a run.
 """
 
+import asyncio
+import builtins
 import dis
 import functools
 import inspect
 from collections.abc import Iterable, Iterator, Mapping
+from contextvars import ContextVar
 from dataclasses import dataclass
-from types import BuiltinFunctionType, CodeType, FunctionType, MethodType
+from types import BuiltinFunctionType, CodeType, FrameType, FunctionType, MethodType
 from typing import Any
 
 from .captured import IMMUTABLE, OPAQUE, UNSET, cells_of, content_of, frames_of, is_own, members_of
@@ -24,6 +27,9 @@ CONTEXT_METHODS = ACTIONS | WAITS | {"scope", "race", "repeat", "now", "random",
 LOG_METHODS = frozenset({"debug", "info", "warning", "error", "exception", "critical", "log"})
 READERS = frozenset({"wait", "is_set", "done", "result", "keys", "values", "items", "copy"})
 WRITING_BUILTINS = (setattr, delattr, next, anext)
+REFLECTION = (getattr, vars, locals, eval, exec)
+# Syntax calls these: a loop, a `with` or a subscript.
+IMPLICIT_METHODS = ("__next__", "__anext__", "__enter__", "__aenter__", "__missing__")
 STORES = ("STORE_ATTR", "STORE_SUBSCR", "STORE_SLICE", "DELETE_ATTR", "DELETE_SUBSCR")
 CALLS = ("CALL", "CALL_KW")
 ATTRIBUTE_LOADS = ("LOAD_ATTR", "LOAD_SUPER_ATTR")
@@ -45,16 +51,33 @@ def plainly_writes_outside(body: object) -> bool:
 
 
 def may_write_when_resumed(coroutine: Any) -> bool:
-    return writes_when_resumed(coroutine).may_write
-
-
-def writes_when_resumed(coroutine: Any) -> _Search:
-    """Both judgements for a suspended coroutine, and those that it awaits."""
+    """Judges a suspended coroutine, and those that it awaits. Any of their variables may refer to outer state."""
     search = _Search()
-    for frame in frames_of(coroutine):
-        if not _is_library(frame.f_globals.get("__name__")):
-            search.visit_code(frame.f_code, frame.f_locals, frame.f_globals)
-    return search
+    for frame in _own_frames(coroutine):
+        search.visit_code(frame.f_code, frame.f_locals, frame.f_globals)
+    return search.may_write
+
+
+def plainly_writes_when_resumed(coroutine: Any) -> bool:
+    """Only closures and the coroutine's arguments count as outer state, so a batch in a local variable does not."""
+    search = _Search()
+    outer: list[object] = []
+    for depth, frame in enumerate(_own_frames(coroutine)):
+        names = _inputs_of(frame.f_code) if depth == 0 else frame.f_code.co_freevars
+        variables = {
+            name: value for name, value in frame.f_locals.items() if name in names or any(value is it for it in outer)
+        }
+        outer += filter(_is_mutable, variables.values())
+        search.visit_code(frame.f_code, variables, frame.f_globals)
+    return search.plainly_writes
+
+
+def _own_frames(coroutine: Any) -> Iterator[FrameType]:
+    return (frame for frame in frames_of(coroutine) if not _is_library(frame.f_globals.get("__name__")))
+
+
+def _inputs_of(code: CodeType) -> tuple[str, ...]:
+    return *code.co_varnames[: code.co_argcount + code.co_kwonlyargcount], *code.co_freevars
 
 
 @dataclass
@@ -83,6 +106,10 @@ class _Search:
         self._stores = False
         # The methods that it calls on unknown objects.
         self._methods: set[str] = set()
+        # The other attributes that it loads from them. They may be methods that it calls later.
+        self._attributes: set[str] = set()
+        # True if it calls code that the search cannot follow.
+        self._has_unknown_call = False
         self._helpers: set[tuple[int, int]] = set()
 
     @property
@@ -92,8 +119,11 @@ class _Search:
     @property
     def may_write(self) -> bool:
         methods = self._methods - READERS
-        may_change = self._stores or not methods <= CONTEXT_METHODS | LOG_METHODS
-        return self._writes or any(may_change or any(hasattr(type(it), name) for name in methods) for it in self._state)
+        if self._stores or self._has_unknown_call or not methods <= CONTEXT_METHODS | LOG_METHODS:
+            return self._writes or bool(self._state)
+        names = (*methods, *self._attributes - READERS, *IMPLICIT_METHODS)
+        kinds = (type(it) for it in self._state if not isinstance(it, (asyncio.Lock, asyncio.Semaphore)))
+        return self._writes or any(callable(getattr(kind, name, None)) for kind in kinds for name in names)
 
     def visit(self, value: Any) -> None:
         if isinstance(value, functools.partial):
@@ -103,6 +133,8 @@ class _Search:
             self._visit_method(value.__self__, getattr(value, "__func__", value))
         elif inspect.isroutine(value):
             self._visit_function(getattr(value, "__func__", value))
+        elif isinstance(value, type):
+            self._has_unknown_call |= _has_own_constructor(value)
         elif _is_mutable(value) and not any(it is value for it in self._state):
             self._state.append(value)
             if callable(value):
@@ -118,24 +150,40 @@ class _Search:
             name = load.variable or ""
             if load.is_global:
                 self._stores |= any(it.__name__ == name for it in WRITING_BUILTINS)
-                self._visit_global(globals.get(name), load.attributes)
+                self._visit_global(globals.get(name, vars(builtins).get(name)), load.attributes)
             elif name in variables:
-                self._visit_captured(variables[name], load)
-            elif load.is_method_call:
-                self._methods.add(load.attributes[-1])
+                self._visit_captured(value := variables[name], load)
+                if isinstance(value, asyncio.Task) and "cancel" in load.attributes and name in _inputs_of(code):
+                    self._note_unknown_state()
+            else:
+                (self._methods if load.is_method_call else self._attributes).update(load.attributes[-1:])
+
+    def _note_unknown_state(self) -> None:
+        self._has_unknown_call = True
+        self._state.append(UNSET)
 
     def _visit_global(self, value: Any, attributes: Iterable[str]) -> None:
         value = resolve_import(value)
         for name in attributes:
+            if isinstance(value, ContextVar):
+                self._note_unknown_state()
+            elif isinstance(value, type):
+                self._attributes.add(name)  # Such as `Queue.put_nowait(queue, item)`.
             value = resolve_import(inspect.getattr_static(value, name, None))
         while isinstance(value, functools.partial):
             value = value.func
         if isinstance(function := getattr(value, "__func__", value), (FunctionType, BuiltinFunctionType)):
             self._visit_function(function)
+        elif isinstance(value, type):
+            self._has_unknown_call |= _has_own_constructor(value)
+        else:
+            self._has_unknown_call |= callable(value) and not _is_library(type(value).__module__)
 
     def _visit_captured(self, value: Any, load: _Load) -> None:
         for name in load.attributes:
             member = inspect.getattr_static(value, name, UNSET)
+            if isinstance(member, property):
+                self._visit_function(member.fget, value)
             if member is UNSET or inspect.isdatadescriptor(member):
                 self._methods.update(load.attributes[-1:] if load.is_method_call else ())
                 # The variable may get its object later.
@@ -162,6 +210,7 @@ class _Search:
         self._helpers.add(identity)
         if not isinstance(function, FunctionType) or len(self._helpers) > MAX_HELPERS:
             self._stores |= module not in ("builtins", None) or function in WRITING_BUILTINS
+            self._has_unknown_call |= function in REFLECTION
             return
         code = function.__code__
         variables = dict(zip(code.co_freevars, map(content_of, cells_of(function)), strict=True))
@@ -174,6 +223,17 @@ class _Search:
 
 def _is_mutable(value: object) -> bool:
     return not (issubclass(type(value), (*IMMUTABLE, *OPAQUE, FunctionType)) or is_own(type(value)))
+
+
+def _has_own_constructor(kind: type) -> bool:
+    """False for one that is built in, generated as for a dataclass, or that of a pydantic model."""
+    methods = (getattr(kind, name, None) for name in ("__new__", "__init__", "__post_init__"))
+    return any(
+        not (it.__code__.co_filename.startswith("<") or _is_library(it.__module__))
+        and it.__module__ not in ("enum", "pydantic.main")
+        for it in methods
+        if isinstance(it, FunctionType)
+    )
 
 
 def _is_library(module: object) -> bool:

@@ -3,10 +3,9 @@
 Recorded and new results take the same path: one at a time, in history order, each after the code has blocked.
 """
 
-import contextvars
 import time
 from collections import Counter, deque
-from collections.abc import Awaitable, Callable, Generator, Iterable
+from collections.abc import Callable, Generator, Iterable
 from functools import partial
 from typing import Any, NoReturn
 
@@ -14,9 +13,8 @@ from .. import _failures, _json
 from .._context import current_context
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
-from . import background, journal, waiting
+from . import background, journal, unused_signals, waiting
 from .captured import Snapshot
-from .carry_over import CarryOver
 from .definition import Function
 from .finished_blocks import KnownBlocks, UnverifiedEffects, has_changed
 from .gate import Gate, Pending
@@ -28,12 +26,13 @@ from .loop import SCOPE, Loop, Scope
 from .losers import Losers
 from .names import blocks_around, name_path
 from .overlaps import Overlaps
+from .pending_signals import PendingSignals
 from .results import Results
 from .signals import COLLECTED, Signals, is_collected, unhandled_entry
 from .step import Abort, Request, source_line
+from .step_log import StepLog
 from .trials import Trials
 from .unread import UnreadResults
-from .unread_helpers import UnreadHelpers
 
 IDLE_SECONDS = 300.0
 
@@ -74,9 +73,9 @@ class Replay:
         self.unread = UnreadResults(self)
         self.listeners = Listeners(self)
         self.losers = Losers(self)
-        self.unread_helpers = UnreadHelpers(self)
         self.overlaps = Overlaps(self)
-        self.carry_over = CarryOver(self)
+        self.log = StepLog()
+        self.pending = PendingSignals(self)
         self.gate = Gate(self.outbox, self.is_void)
         self.results = Results(self)
         self.inserted = InsertedSteps(self)
@@ -84,8 +83,6 @@ class Replay:
             self.inserted.has_passed = trials.has_passed
         self._failed_tasks = background.FailedTasks(self)
         self.failure: Failure | None = None
-        # In each turn, the code runs until it is blocked.
-        self.turn = 0
         # Requested steps whose result is not yet delivered.
         self.open: dict[str, Request] = {}
         # Open inline steps whose body is not running.
@@ -109,6 +106,10 @@ class Replay:
         self._held = [Pending(pb.FunctionEntry(action="cancel", step=key, seen=0)) for key in cancels]
         if block := self.journal.open_retired_block:
             self.fail(f"the retired step {block} is still open; keep its code until it ends", "FUNCTION_DIVERGED")
+
+    @property
+    def turn(self) -> int:
+        return self.loop.turn
 
     @property
     def is_replaying(self) -> bool:
@@ -186,7 +187,7 @@ class Replay:
             self.fail(self._failed_tasks.describe_first() or background.describe_foreign_wait(self))
 
     def run_turn(self) -> None:
-        self.turn += 1
+        self.loop.turn += 1
         self.loop.run_until_blocked()
         self.losers.resume_awaited()
         while not self.failure and self.listeners.review():
@@ -221,19 +222,6 @@ class Replay:
             self.refuse("ctx is used outside its function")
         return self.root
 
-    def spawn(self, scope: Scope, code: Callable[[Scope], Awaitable[None]], variables: contextvars.Context) -> None:
-        async def run() -> None:
-            try:
-                if not scope.is_closed or scope.has_returned:
-                    await code(scope)
-            except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the activation
-                # Outside the loop, this is the garbage collector.
-                if self.loop.is_running() and not (scope.is_closed or self.failure or self.listeners.has_ended(scope)):
-                    self.on_bug(error)
-
-        variables.run(SCOPE.set, scope)
-        self.loop.create_task(run(), context=variables)
-
     def wait_for(self, request: Request) -> Generator[Any, Any, Any]:
         return waiting.wait_for(self, request)
 
@@ -264,7 +252,7 @@ class Replay:
             if scope.has_failed:
                 self.unread.give_back_beside(scope)
             else:
-                unhandled = [*unhandled, *self.losers.kept_in(scope), *self.unread_helpers.settle(scope)]
+                unhandled = [*unhandled, *unused_signals.settle(self, scope, entry)]
             self.kept.end(scope, entry)
             self._close_scope(scope)
             # A signal that goes back reaches a later wait, so it is not listed.
@@ -388,7 +376,7 @@ class Replay:
         if request.enter and not request.is_skipped:
             request.inner = Scope(request.key, request.kind, request.scope, late_root=request.late_root)
             request.inner.is_new = request.scope.is_new if request.kind == "iteration" else spec is request.spec
-            self.spawn(request.inner, request.enter, request.variables)
+            background.spawn(self, request.inner, request.enter, request.variables)
             return
         seconds = spec.get("ms", 0) / 1000 - (time.time() if spec.get("kind") == "sleep_until" else 0)
         (self._long_sleeps if seconds > self.idle_seconds else self._expected).add(request.key)
@@ -435,6 +423,8 @@ class Replay:
         """
         if self.is_void(request.scope) or self.kept.has_returned(request):
             return None
+        self.log.note_cancel(request)
+        self.pending.note_cancel(request)
         seen = 0 if 0 < request.revocable_seq <= self.results.seen else self.results.seen
         entry = pb.FunctionEntry(action="cancel", step=request.key, seen=seen)
         after_add = (index + 1 for index, it in enumerate(self._held) if it.request is request)
@@ -485,6 +475,7 @@ class Replay:
     def forget(self, request: Request) -> None:
         del self.open[request.key], request.scope.open_steps[request.key]
         request.is_forgotten = True
+        self.pending.note_end(request)
         self.inserted.discard(request.key)
         if request.inner and not request.inner.is_closed:
             self._close_scope(request.inner)
@@ -494,6 +485,8 @@ class Replay:
     def _close_scope(self, scope: Scope) -> None:
         self.kept.stop(scope)
         self.loop.close_scope(scope)
+        self.log.close(scope)
+        self.pending.close(scope)
         self.signals.note_unread(self.unread.take(scope))
         for key in list(scope.open_steps):
             self.signals.note_stop(self.open[key])

@@ -90,13 +90,14 @@ class Results:
         subject = _subject(value := decode())
         if recorded := replay.journal.internal.get(step):
             defaults.apply(subject, _json.parse(recorded.payload) or [])
+            replay.log.note_value(scope, step, recorded.payload)
         elif generated := defaults.find(subject, payload, lambda: _subject(decode())):
             if self.generated is not None:
                 identity = replay.task.task_name, replay.task.idempotency_key, step, payload.decode()
                 defaults.apply(subject, generated := self.generated.setdefault(identity, generated))
             entry = pb.FunctionEntry(action="add", step=step, spec=VALUE_SPEC, payload=_json.encode(generated))
             replay.emit(entry, scope)
-            replay.carry_over.record(VALUE_SPEC, pb.FunctionStep(step=step, payload=entry.payload))
+            replay.log.note_value(scope, step, entry.payload)
         return value
 
     def _deliver(self, request: Request, result: pb.FunctionStep) -> None:
@@ -107,8 +108,8 @@ class Results:
         replay.unread.note_delivery(request)
         replay.overlaps.note_delivery(request, result)
         replay.listeners.note_delivery(request, result)
-        replay.carry_over.note_delivery(request, result)
-        replay.unread_helpers.note_delivery(request, result)
+        replay.log.note_delivery(request, result)
+        replay.pending.note_delivery(request, result)
         if replay.losers.intercepts(request, result):
             return
         if replay.trials and request.late and not request.is_skipped:

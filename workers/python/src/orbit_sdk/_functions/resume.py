@@ -9,7 +9,7 @@ from typing import Any
 from .. import _json
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
-from . import blocks, ordered_set
+from . import background, blocks, ordered_set
 from .block_trial import BlockTrial
 from .context import FunctionContext
 from .current import CURRENT_FUNCTION
@@ -19,6 +19,7 @@ from .journal import BLOCKS
 from .kept_signals import without_returned
 from .names import name_path
 from .replay import Replay
+from .signal_trial import SignalTrial
 from .trials import Trials
 
 
@@ -37,10 +38,11 @@ class _Resumption:
         self._function, self._task, self._is_sampled = function, task, is_sampled
         self._steps, inner = split_journal(steps)
         self._inner = without_returned(inner, self._steps)
+        self._has_signals = bool(function._uses.lists["signals"] or function._uses.lists["keyed_signals"])
         self._entered: KnownBlocks | None = None
         self.replay = replay = self._new_replay(Trials(self._begin_trial, len(self._steps)))
-        if function._uses.lists["signals"]:
-            replay.carry_over.begin_trial = partial(_begin_trial_of, replay)
+        if self._has_signals:
+            replay.log.begin_trial = partial(_begin_signal_trial, replay)
         if function._retired:
             harmless = blocks_without_waits(self._inner)
             replay.journal.retired_waits.discard(lambda key: name_path(key) in harmless)
@@ -52,6 +54,8 @@ class _Resumption:
 
     def _new_replay(self, trials: Trials | None) -> Replay:
         _spawn_code(replay := Replay(self._function, self._task, self._steps, trials))
+        if self._has_signals:
+            replay.listeners.note_waits(self._steps, are_finished=False)
         replay.listeners.note_waits(self._inner)
         return replay
 
@@ -82,10 +86,8 @@ class _Resumption:
         self._enter_blocks(replay)
 
 
-def _begin_trial_of(replay: Replay, steps: Sequence[pb.FunctionStep]) -> Replay:
-    _spawn_code(trial := Replay(replay.function, replay.task, steps, None))
-    trial.is_trial = trial.loop.is_silent = True
-    trial.is_mocked = replay.is_mocked
+def _begin_signal_trial(replay: Replay, steps: Sequence[pb.FunctionStep]) -> SignalTrial:
+    _spawn_code(trial := SignalTrial(replay, steps))
     return trial
 
 
@@ -105,4 +107,4 @@ def _spawn_code(replay: Replay) -> None:
         CURRENT_FUNCTION.set(ctx := FunctionContext(replay))
         return await function.code(input, ctx)
 
-    replay.spawn(replay.root, partial(blocks.run_body, replay, main), contextvars.Context())
+    background.spawn(replay, replay.root, partial(blocks.run_body, replay, main), contextvars.Context())

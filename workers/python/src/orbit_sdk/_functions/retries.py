@@ -89,5 +89,6 @@ class RetriedScope:
         self, scope: Scope, name: str, spec: dict[str, Any], enter: Callable[[Scope], Awaitable[None]] | None = None
     ) -> Step[Any]:
         request = Request(scope, name, spec=spec | {"source": self._request.spec["source"]}, enter=enter)
+        request.body = self._body if enter else None
         self._replay.journal.assign_key(request, scope)
         return Step(self._replay, request)

@@ -14,7 +14,8 @@ from .. import _json
 from .._errors import Failure
 from .._gen import worker_pb2 as pb
 from .._handler import Handler
-from .loop import Scope, Task
+from .loop import Scope
+from .task import Task
 
 if TYPE_CHECKING:
     from .listeners import Handling
@@ -97,6 +98,10 @@ class Request:
     # True for a wait whose result has `reply`.
     can_reply: bool = False
     decode: _json.Decoder = field(default=lambda value, path: value)
+    # True for a race with a sleep.
+    has_timer: bool = False
+    # The user's code of an inline step or a block. For a race, that of its steps.
+    body: object = None
     # The body of an inline step.
     handler: Handler | None = None
     raised: type[BaseException] | None = None

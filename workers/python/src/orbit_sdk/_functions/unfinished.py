@@ -11,10 +11,11 @@ from types import CodeType
 from typing import TYPE_CHECKING, Any
 
 from .captured import frames_of
-from .loop import Gather, RacedGather, Scope, Task
+from .loop import Scope
 from .names import name_path
 from .remaining_work import has_work
 from .step import LIBRARY_MODULES, Request
+from .task import Task, WatchedGather
 
 if TYPE_CHECKING:
     from .listeners import Handling
@@ -108,7 +109,7 @@ class _WaitGraph:
             elif isinstance(node, Task) and not node.has_finished:
                 yield node
                 pending += _awaited_by(node)
-            elif type(node) in (Gather, RacedGather):
+            elif isinstance(node, WatchedGather):
                 pending += node._children
 
 

@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING, Any
 
 from .._gen import worker_pb2 as pb
 from .background import WAITS
-from .loop import Scope, Task
+from .loop import Scope
 from .losers import loser_around
 from .names import blocks_around
 from .step import Request, step_of
+from .task import Task
 
 if TYPE_CHECKING:
     from .replay import Replay

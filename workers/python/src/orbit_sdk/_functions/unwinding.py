@@ -17,9 +17,9 @@ from typing import Any
 
 from .. import _failures
 from .lint import lookup
-from .loop import Task, current_task
 from .replay import Replay
 from .step import LIBRARY_MODULES, InvalidSignal
+from .task import Task, current_task
 
 FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.Lambda)
 TRIES = (ast.Try, ast.TryStar)

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Any
 
 from . import background
 from .journal import BLOCKS, EFFECTS
-from .loop import Task, current_task
 from .options import MAX_DURATION_MS
 from .step import Request, StepFailed, source_line
+from .task import Task, current_task
 
 if TYPE_CHECKING:
     from .replay import Replay
