@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"runtime"
 	"runtime/pprof"
 	"strconv"
 	"strings"
@@ -86,11 +87,23 @@ func lineOf(id uint64) string {
 			fields := strings.Fields(line) // #, address, function, file:line
 			if len(fields) >= 4 && strings.HasPrefix(fields[1], "0x") && !isStandard(fields[2]) &&
 				isApplication(fields[2], fields[len(fields)-1]) {
-				return path.Base(fields[len(fields)-1])
+				return loopLine(fields[1], path.Base(fields[len(fields)-1]))
 			}
 		}
 	}
 	return "an unknown line"
+}
+
+// loopLine corrects the line 1, which the compiler gives to the jump of an empty loop. The instruction before it has
+// a real line.
+func loopLine(address, source string) string {
+	pc, err := strconv.ParseUint(address, 0, 64)
+	function := runtime.FuncForPC(uintptr(pc))
+	for ; err == nil && strings.HasSuffix(source, ":1") && function != nil && uintptr(pc) >= function.Entry(); pc-- {
+		file, line := function.FileLine(uintptr(pc))
+		source = fmt.Sprintf("%s:%d", path.Base(file), line)
+	}
+	return source
 }
 
 // isStandard recognises the packages of the standard library in which code typically blocks.
