@@ -17,6 +17,7 @@ const hasAttempts = "retry"
 // Its result passes through JSON.
 func Scope[T any](f *Flow, name string, body func(f *Flow) (T, error), options ...Option) *Future[T] {
 	return newFuture[T](f, name, replay.Scope, options, func(s *settings) error {
+		s.Closure = replay.ClosureOf(body)
 		policy := RetryPolicy{MaxAttempts: 1}
 		if s.Spec.Retry != nil {
 			policy, s.Spec.Retry, s.Spec.Excerpt = s.retry, nil, hasAttempts
@@ -76,7 +77,7 @@ func Repeat[S any](
 	}
 	future := newFuture[S](f, name, replay.Repeat, options, func(s *settings) error {
 		err := s.setInput(state)
-		s.Iterate, s.State, s.Payload = iterate, s.Payload, nil
+		s.Iterate, s.State, s.Payload, s.Closure = iterate, s.Payload, nil, replay.ClosureOf(body)
 		return err
 	})
 	future.convert = func(result *replay.Result) (S, error) {

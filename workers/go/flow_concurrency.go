@@ -10,7 +10,7 @@ import "orbit-sdk/orbit/internal/replay"
 func Go[T any](f *Flow, code func(f *Flow) (T, error)) *Future[T] {
 	return &Future[T]{flow: f, inner: f.replay.Go(func() replay.Outcome {
 		return f.run(func() (any, error) { return code(f) })
-	})}
+	}, replay.ClosureOf(code))}
 }
 
 // All starts the futures, and returns their values in order. It returns the first error at once. The other futures

@@ -37,7 +37,6 @@ func decodeSignal[T any](wait *replay.Future, result *replay.Result) (payload T,
 		e.Failure = Failure{Code: "INVALID_INPUT", Message: message, origin: e}
 		return *new(T), e
 	}
-	wait.NotePayload(payload)
 	return payload, nil
 }
 

@@ -32,6 +32,9 @@ func Step[In, Out any](f *Flow, name string, body Handler[In, Out], input In, op
 		if err := s.setBody(f, body.inline(f.function), input); err != nil {
 			return err
 		}
+		if f.function.code.HasSignals {
+			s.Closure = replay.BodyClosure(body, s.Body.Input)
+		}
 		// The body would fail with INVALID_INPUT, and this bug would then compensate the whole function.
 		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](decode(s.Body.Input, new(In))); ok {
 			return fmt.Errorf("its input does not fit its type: %w", mismatch)

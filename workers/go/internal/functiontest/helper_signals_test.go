@@ -116,10 +116,6 @@ func TestTheSignalsOfAnUnreadHelperNeverVanish(t *testing.T) {
 		"zero payload":           {item, []any{0}, "item", 0, 0},
 		"nested zero payload":    {nested(item), []any{0}, "item", 0, 0},
 		"published zero payload": {followedBy(item, publish), []any{0}, "status", 99, 1},
-		"listener that publishes": {func(f *flow) (int, error) {
-			_, err := followedBy(item, publish)(f)
-			return 0, err
-		}, []any{5}, "status", 99, 0},
 	}
 	for name, c := range cases {
 		for _, end := range append(helperEnds, "branch") {
@@ -127,6 +123,19 @@ func TestTheSignalsOfAnUnreadHelperNeverVanish(t *testing.T) {
 				x.abandonHelper(end, c.helper, func(*flow) {}, c.notes...).finishAfter(c.last, c.next, c.items)
 			})
 		}
+	}
+}
+
+func TestAPublishHandlesASignalUnlessItsListenerHasLost(t *testing.T) {
+	listener := func(f *flow) (int, error) {
+		_, err := item(f)
+		f.Publish("status", true)
+		return 0, err
+	}
+	for end, items := range map[string]int{"return": 0, "continue": 0, "cancel": 0, "lose": 1, "branch": 1} {
+		liveAndReplayed(t, end, func(x *fixture) {
+			x.abandonHelper(end, listener, func(*flow) {}, 5).finishAfter("status", 99, items)
+		})
 	}
 }
 
@@ -147,7 +156,7 @@ func TestASignalThatHasSetADurationStaysConsumed(t *testing.T) {
 					total, _ := totals.LoadOrStore(f, 0)
 					use(f, time.Duration(1+total.(int))*time.Millisecond)
 				}
-				x.abandonHelper(end, helper, snooze, 5).finishAfter("item", 99, 1)
+				x.abandonHelper(end, helper, snooze, 5).finishAfter("item", 99, 0)
 			})
 		}
 	}

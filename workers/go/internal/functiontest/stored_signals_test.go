@@ -178,7 +178,15 @@ func TestAStoredSignalThatTheCodeHasUsedStaysConsumed(t *testing.T) {
 				})
 				r.sendAndProceed(7)
 				r.wantResult(7)
-				r.await("StepAdded", "unhandled_signal")
+				items := 0
+				if kind != "Go" {
+					r.await("StepAdded", "unhandled_signal")
+					items++
+				}
+				if name == "condition" {
+					items++ // No code reads the gate.
+				}
+				equal(x.T, r.openItems(), items)
 			})
 		}
 	}

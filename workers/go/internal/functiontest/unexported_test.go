@@ -82,3 +82,14 @@ func TestUnexportedDataOfABodyIsLoggedOnce(t *testing.T) {
 	}).wantResult(1)
 	equal(t, strings.Count(x.logged(), ".cents: the field is unexported"), 1)
 }
+
+func TestABodyWhoseResultHasOnlyUnexportedFieldsFails(t *testing.T) {
+	type receipt struct{ cents int }
+	r := newFixture(t).launch(func(f *flow, _ int) (int, error) {
+		pay := func(context.Context, int) (receipt, error) { return receipt{5}, nil }
+		paid, err := orbit.Step(f, "pay", pay, 0).Get()
+		return paid.cents, err
+	})
+	e := r.await("StepFailed", "pay")
+	contains(t, e.Error.Code+" "+e.Error.Message, "INVALID_OUTPUT", "no exported fields")
+}

@@ -70,7 +70,7 @@ func TestASignalWithoutEffectOnTheNextRunIsListed(t *testing.T) {
 			})
 			on(f, "freeze", other, func(*flow, int) { isFrozen = true })
 			return &spent
-		}, []int{10, 0, 500, 600}, 10, "main.spend@2 main.spend@3"},
+		}, []int{10, 0, 500, 600}, 10, "main.freeze@1 main.spend@2 main.spend@3"},
 		"unread flag": {func(x *fixture, f *flow) *int {
 			isStopped := false
 			on(f, "stop", note, func(*flow, int) { isStopped = true })
@@ -95,10 +95,10 @@ func TestASignalWithoutEffectOnTheNextRunIsListed(t *testing.T) {
 			}
 			return new(0)
 		}, []int{7}, 7, ""},
-		"heartbeats": {func(_ *fixture, f *flow) *int {
+		"ignored signals": {func(_ *fixture, f *flow) *int {
 			on(f, "beat", note, func(*flow, int) {})
 			return new(0)
-		}, []int{1, 1, 1}, 0, ""},
+		}, []int{1, 1, 1}, 0, "main.beat@1 main.beat@2 main.beat@3"},
 	}
 	for name, c := range cases {
 		liveAndReplayed(t, name, func(x *fixture) {
@@ -137,6 +137,7 @@ func TestTheEndListsASignalWhoseHandlingItStops(t *testing.T) {
 			f.Sleep("poll", time.Millisecond).Get()
 		}
 	}
+	confirm := func(f *flow) (int, error) { f.Publish("seen", true); return 0, nil }
 	type part = func(f *flow) (int, error)
 	detached := func(code part) part { return func(f *flow) (int, error) { orbit.Go(f, code); return 0, nil } }
 	loop := func(parts ...part) part {
@@ -175,14 +176,14 @@ func TestTheEndListsASignalWhoseHandlingItStops(t *testing.T) {
 			return orbit.Wait(f, "job", note, orbit.Timeout(0)).Get()
 		}, "job@1"},
 
-		"idle":            {listener(job), ""},
-		"idle in a race":  {listener(raced), ""},
-		"idle in a scope": {listener(scoped), ""},
+		"idle":            {listener(job, confirm), ""},
+		"idle in a race":  {listener(raced, confirm), ""},
+		"idle in a scope": {listener(scoped, confirm), ""},
 		"idle in helpers": {listener(func(f *flow) (int, error) {
 			orbit.Select(f, orbit.Go(f, job), orbit.Go(f, answer))
 			return 0, nil
-		}), ""},
-		"cancelled": {listener(job, func(f *flow) (int, error) {
+		}, confirm), ""},
+		"cancelled": {listener(job, confirm, func(f *flow) (int, error) {
 			handler := orbit.Go(f, block)
 			f.Now()
 			handler.Cancel()
@@ -325,15 +326,13 @@ func TestTheSignalOfALoserThatHasOnlyPausedIsAnOpenItem(t *testing.T) {
 	for name, pause := range pauses {
 		for _, waitsAgain := range []bool{false, true} {
 			code := func(f *flow, _ int) (int, error) {
-				var hasPaused bool
 				fetch := orbit.Go(f, func(f *flow) (int, error) {
 					n, err := orbit.Wait(f, "job", note).Get()
 					pause(f)
-					hasPaused = true
 					return n, err
 				})
 				orbit.Select(f, fetch, orbit.Wait(f, "flag", proceed))
-				f.WaitUntil(func() bool { return hasPaused })
+				orbit.Wait(f, "gate", proceed).Get()
 				if waitsAgain {
 					return orbit.Wait(f, "later", note).Get()
 				}
@@ -343,10 +342,13 @@ func TestTheSignalOfALoserThatHasOnlyPausedIsAnOpenItem(t *testing.T) {
 				r := x.leave(code, "")
 				r.send("proceed", 0)
 				r.send("note", 1)
+				x.release(code, orbit.Uses(remote))
+				r.await("StepSucceeded", map[string]string{"now": "now", "sleep": "pause"}[name])
+				r.send("proceed", 0)
 				if waitsAgain {
 					r.send("note", 2)
 				}
-				x.finish(r, code, 2)
+				r.wantResult(2)
 				equal(x.T, r.openItems(), 1)
 			})
 		}
@@ -362,7 +364,7 @@ func TestTheSignalOfAHelperWhoseResultIsUnreadGoesBackOrIsListed(t *testing.T) {
 		"plain":        {job, 1, 0},
 		"after a step": {func(f *flow) (int, error) { f.Publish("asked", true); return job(f) }, 1, 0},
 		"stamped":      {func(f *flow) (int, error) { n, err := job(f); f.Now(); return n, err }, 2, 1},
-		"discarded":    {func(f *flow) (int, error) { _, err := job(f); return 0, err }, 2, 0},
+		"discarded":    {func(f *flow) (int, error) { _, err := job(f); return 0, err }, 2, 1},
 	}
 	for name, c := range cases {
 		for _, end := range []string{"return", "continue", "cancel"} {

@@ -58,7 +58,7 @@ func (r *Replay) iterate(repeat *Step, op *Operation, number int, state []byte) 
 		r.enterBlock(step, func() Outcome { return op.Iterate(state, number) })
 		step.block.main.parent = repeat.owner
 		if previous := repeat.lastMain; previous != nil {
-			step.lastMain.held = previous.held
+			step.lastMain.held, step.lastMain.inherited = previous.held, previous.inherited
 		}
 		repeat.lastMain = step.lastMain
 	}
@@ -79,10 +79,8 @@ func (r *Replay) onOutcome(co *coroutine, outcome Outcome) {
 			r.continuation)
 	case co.future != nil:
 		r.refuseUnstarted(co, &outcome)
+		co.hasReturnedValue = co.returnsValue(&outcome)
 		co.future.finish(Result{Outcome: &outcome})
-		if len(co.future.unusedSignals()) > 0 {
-			step.block.helpers.add(co.future)
-		}
 	case outcome.Fault != nil:
 		r.fail(outcome.Fault.in(step))
 	case outcome.Cause != "":
@@ -122,12 +120,13 @@ func (r *Replay) end(step *Step, entry Entry) {
 	case entry.Action != "fail":
 		r.returnUnread(step)
 		r.noteStopsIn(step)
-		r.noteResult(step, entry.Payload)
+		r.noteEnd(step, entry)
 	case step.parent != nil && step.parent.spec.Kind == Race:
 		r.cancelWaits(step.parent) // A branch fails its race, and so the other branches.
 	default:
 		r.cancelWaits(step)
 	}
+	r.noteResult(step, entry)
 	if step == r.root {
 		r.reviewLastStops(entry)
 	}
@@ -176,20 +175,24 @@ func (r *Replay) finishBlock(step *Step) {
 			"listeners are idle"
 	}
 	switch {
-	case problem != "" && !step.isPast && r.blockTrial == nil:
+	case problem != "" && !step.isPast && r.blockTrial == nil && r.script == nil:
 		r.invalid("%s", problem)
 	case outcome.Continues:
 		r.continueAsNew(data)
 	default:
-		r.listUnhandled(step, nil)
+		r.listUnfinished(step)
 		r.end(step, Entry{Action: "return", Payload: data})
 	}
 }
 
+func continuationWith(input []byte) Entry { return Entry{Action: "add", Payload: input} }
+
 func (r *Replay) continueAsNew(input []byte) {
-	r.returnUnread(r.root) // What goes back is not listed.
+	r.listUnfinished(r.root)
+	r.returnUnread(r.root)
 	r.noteStopsIn(r.root)
-	r.listUnhandled(r.root, r.ignoredWaits(input))
+	r.noteEnd(r.root, continuationWith(input))
+	r.noteResult(r.root, continuationWith(input))
 	spec := Spec{Kind: ContinueAsNew, Digest: Digest(input), Source: r.continuation}
 	step := newStep(r.Path+".continue_as_new@1", spec, r.root)
 	if r.journal.take(step.key) == nil {

@@ -43,15 +43,23 @@ func (r *Replay) Select(futures []*Future) int {
 	if len(futures) == 0 {
 		co.misuse("the Select at %s has no futures", source)
 	}
+	isTimed, finished := slices.ContainsFunc(futures, (*Future).isSleep), 0
 	for _, f := range futures {
-		f.isSelected = true
+		if f.isSelected, f.isTimed = true, isTimed; f.finished > 0 {
+			finished++
+		}
 	}
 	first := -1
 	co.await(source, futures, func() bool {
 		first = earliest(futures, func(*Future) bool { return true })
 		return first >= 0
 	})
-	co.giveUp(futures, first)
+	if finished > 1 && co.future == nil && r.definition.HasSignals {
+		co.breakTie(futures, first)
+	} else {
+		co.read(futures[first])
+	}
+	giveUp(futures)
 	if slices.ContainsFunc(futures, func(f *Future) bool { return f.Kind() == Await }) {
 		co.handling = &handling{listener: co} // The winner may be the time limit of a listener's wait.
 	}
@@ -75,14 +83,28 @@ func (r *Replay) All(futures []*Future) int {
 		return true
 	})
 	if failed >= 0 {
-		co.giveUp(futures, failed)
+		co.read(futures[failed])
+		giveUp(futures)
 	}
 	return failed
 }
 
-// giveUp reads one future. The code need not come back to the others.
-func (co *coroutine) giveUp(futures []*Future, winner int) {
-	co.read(futures[winner])
+// breakTie ends a Select of several finished futures. No signal has woken the code, so those of the winner stay pending
+// until its Get. In a trial without them, another future wins.
+func (co *coroutine) breakTie(futures []*Future, winner int) {
+	for _, f := range futures {
+		f.isTied = f.isTied || f.finished > 0
+	}
+	f := futures[winner]
+	if f.co == nil && f.reader == nil {
+		standIn := &coroutine{replay: co.replay, block: co.block, future: f}
+		standIn.takeSignals(f)
+	}
+	co.markRead(f)
+}
+
+// giveUp notes that the code need not come back to the unread futures.
+func giveUp(futures []*Future) {
 	for _, f := range futures {
 		f.setLoser(!f.isRead && !f.isCancelled && len(f.waiters) == 0)
 	}

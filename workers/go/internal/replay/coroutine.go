@@ -3,6 +3,7 @@ package replay
 import (
 	"fmt"
 	"runtime"
+	"strconv"
 	"sync"
 )
 
@@ -52,17 +53,28 @@ type coroutine struct {
 	// hasActed and signals describe it and the coroutines that it has started.
 	hasActed bool
 	signals  []string
-	// held has its signals without an effect. taken is the result that has brought them all, if that can go back.
-	held  []*heldSignal
-	taken *Step
+	// held has its signals, and inherited those that its parent had at its start. heldAt is the clock of the newest.
+	held, inherited *heldList
+	heldAt          int
+	// taken is the result that has brought all its unhandled signals, if that can go back.
+	taken            *Step
+	hasReturnedValue bool
+	// path identifies it in every replay. children counts its calls of Go.
+	path     string
+	children int
 }
 
 func (r *Replay) spawn(block *Step, future *Future, code Code) *coroutine {
 	co := &coroutine{
 		replay: r, id: lastCoroutineID.Add(1), code: code, block: block, parent: r.current, future: future,
+		path: block.key,
+	}
+	if future != nil && r.definition.HasSignals {
+		co.parent.children++
+		co.path = Hash(co.parent.path + "/" + strconv.Itoa(co.parent.children))
 	}
 	if r.current != nil {
-		co.handling, co.receipts = r.current.handling, r.current.receipts
+		co.handling, co.receipts, co.inherited = r.current.handling, r.current.receipts, r.current.held
 	} else {
 		co.handling, co.receipts = block.handling, block.receipts
 	}
@@ -237,5 +249,10 @@ func (r *Replay) WaitUntil(condition func() bool) {
 	}
 	r.conditional.delete(co)
 	r.hasProgressed = true
-	r.onResumed(co)
+	if co.isMain() {
+		r.turnSignals.markHandled()
+		if r.script != nil {
+			r.script.wakes = append(r.script.wakes, r.seen)
+		}
+	}
 }

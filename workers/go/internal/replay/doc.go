@@ -20,7 +20,8 @@
 //	transcript.go           the copy of the journal for that replay
 //	returned.go             the signals that later replays omit
 //	unfinished.go           signals whose handling the end of a block stops
-//	ignored.go              signals that leave no trace in the next run
+//	held.go, helpers.go     signals that background code has received
+//	unused.go, trial.go     trials that show which of those have had no effect
 //	inserted.go             the place of a late step's result
 //	late.go, past.go        trials for late steps and for finished blocks
 //	moves.go, divergence.go effects that may have moved, and the messages for changed code

@@ -131,10 +131,6 @@ func (r *Replay) onRead(co *coroutine, f *Future) {
 			co.received++
 		}
 	}
-	if step.isRevocable() {
-		step.isReadByMain = co == r.root.block.main
-		r.ignored.onRead(r, step)
-	}
 }
 
 func (r *Replay) isEnding(step *Step) bool {

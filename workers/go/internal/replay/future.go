@@ -17,13 +17,15 @@ type Future struct {
 	isStarted, isRead, isCancelled bool
 	// isSelected marks a member of a Select, and isLoser one that the code has stopped waiting for.
 	isSelected, isLoser bool
+	// isTimed marks a member of a Select that also has a sleep. isTied marks one of several that had finished before.
+	isTimed, isTied bool
 	// isReplaced marks a wait that has given its signal back in a race.
 	hasLostInRace, isReplaced bool
 	// finished orders the futures that have a result. It is 0 for the others.
 	finished int
 	result   Result
 	waiters  []*coroutine
-	// reader is the first coroutine that has read the result.
+	// reader is the last coroutine that has read the result.
 	reader *coroutine
 	// held has the signals of a wait, or of a block that the replay has not entered.
 	held []*heldSignal
@@ -68,11 +70,12 @@ func (r *Replay) Create(name string, describe func(*Operation) error) *Future {
 }
 
 // Go starts code beside the caller, in the caller's block.
-func (r *Replay) Go(code Code) *Future {
+func (r *Replay) Go(code Code, closure Closure) *Future {
 	co, source := r.enter(forStep)
 	f := &Future{replay: r, creator: co, isStarted: true}
 	if co != nil {
-		f.op.Spec.Source = source
+		f.op.Spec.Source, f.op.Closure = source, closure
+		r.noteClosure(closure)
 		f.co = r.spawn(co.block, f, code)
 		co.block.block.unread.add(f)
 	}
@@ -208,7 +211,6 @@ func (co *coroutine) suspend(source string, futures []*Future, isReady func() bo
 		}
 		co.yield()
 	}
-	co.replay.onResumed(co)
 }
 
 // read notes that the code has the result of a finished future.
@@ -216,6 +218,10 @@ func (co *coroutine) read(f *Future) {
 	if co.replay.definition.HasSignals {
 		co.takeSignals(f)
 	}
+	co.markRead(f)
+}
+
+func (co *coroutine) markRead(f *Future) {
 	if f.isRead {
 		return
 	}

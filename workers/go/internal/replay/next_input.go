@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"maps"
 	"reflect"
-	"slices"
 )
 
 var errInputPanics = errors.New("the func for its input panics")
@@ -14,16 +12,16 @@ var errInputPanics = errors.New("the func for its input panics")
 // nextInput finds an input of ContinueAsNew that was copied before a listener had finished. Go cannot inspect the
 // variables of a listener, so a trial holds the function's own code back until the listeners are idle.
 type nextInput struct {
-	// seq is the position in the records of ignoredSignals at which the code has continued as new.
-	seq uint64
+	// position is that of the last result before the code has continued as new.
+	position uint64
 	// early is the JSON of a pointer or map at that moment.
 	early []byte
-	// holdSeq is the seq of the real run, in a trial that still holds the code back.
+	// holdSeq is the seq of that result, in a trial that still holds the code back.
 	holdSeq uint64
 }
 
 func (r *Replay) noteNextInput(input any) {
-	r.nextInput.seq = r.ignored.bytes
+	r.nextInput.position = r.log.position
 	kind := reflect.ValueOf(input).Kind()
 	if r.definition.HasSignals && (kind == reflect.Pointer || kind == reflect.Map) {
 		r.nextInput.early, _ = r.definition.Encode(input) // finishBlock reports the error.
@@ -50,33 +48,34 @@ func isInputFunc(input any) bool {
 
 // isStale is true if the code has another input when its listeners finish first.
 func (r *Replay) isStale(input any, data []byte) bool {
-	c, next := &r.ignored, r.nextInput
-	hasWaited := c.records != nil && c.bytes > next.seq
+	next := r.nextInput
 	isShared := next.early != nil && !bytes.Equal(next.early, data)
-	if r.isTrial || !hasWaited || isShared || isInputFunc(input) {
+	if !r.isLogging() || r.log.position == next.position || isShared || isInputFunc(input) || !r.compactLog() {
 		return false
 	}
-	var records []*Record
-	for _, key := range slices.Sorted(maps.Keys(c.records)) {
-		records = append(records, new(*c.records[key]))
-	}
-	trial := r.newTrial(records, nil)
+	trial := r.newScriptedTrial(nil)
 	defer trial.Close()
-	trial.nextInput.holdSeq = next.seq
+	trial.nextInput.holdSeq = 2 * next.position
 	trial.runTurns()
 	trial.nextInput.holdSeq = 0
-	if trial.Fault() != nil || trial.HasEnded() || !trial.journal.isReplayed() {
+	if trial.Fault() != nil || trial.HasEnded() || !trial.hasRequestedAll() {
 		return false
 	}
 	trial.wake(trial.root.block.main)
 	trial.runCoroutines()
 	trial.endIdleBlocks()
-	later := trial.ignored.nextInput
-	// A trial enters no block, so it can also differ by what those have changed.
-	return later != nil && !bytes.Equal(later, data) && !bytes.Equal(later, r.trialInput(nil, nil, 0))
+	later := trial.rewinds.results[r.Path]
+	if trial.continuation == "" || later == "" || later == digestOfEnd(continuationWith(data)) {
+		return false
+	}
+	// A trial can also differ by what the blocks have changed that it does not enter.
+	base := r.newScriptedTrial(nil)
+	defer base.Close()
+	base.runTurns()
+	return later != base.rewinds.results[r.Path]
 }
 
 func (r *Replay) holdsBack(co *coroutine) bool {
 	seq := r.nextInput.holdSeq
-	return seq > 0 && r.ignored.lastSeq >= seq && !co.isKilled && co == r.root.block.main
+	return seq > 0 && r.seen >= seq && !co.isKilled && co == r.root.block.main
 }

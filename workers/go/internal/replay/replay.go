@@ -96,8 +96,17 @@ type Replay struct {
 	unhandled     set[*Future]
 	racingLosers  set[*Future]
 	markers       map[string]*Step
-	ignored       ignoredSignals
-	rewinds       rewinds
+	log           stepLog
+	// script is set in a trial of the log.
+	script *script
+	// turnSignals has the signals of the coroutine that has received the newest result.
+	turnSignals *heldList
+	reviews     []*review
+	// hasUntestedSignal means that a review has logged its warning.
+	hasUntestedSignal bool
+	// listed has the hashes of the waits whose signals are open items.
+	listed  map[string]bool
+	rewinds rewinds
 	// lastWaits has the newest wait that has taken a signal in each finished block of the journal.
 	lastWaits map[string]*Record
 	// continuation is the line at which the code has asked to continue as new.
@@ -140,6 +149,7 @@ func (r *Replay) load() (inner []*Record) {
 	r.journal.noteFinishedBlocks(inner)
 	if r.definition.HasSignals {
 		r.omitReturned()
+		r.noteListed()
 	}
 	for _, key := range r.journal.orphans {
 		r.push(r.root, Entry{Action: "cancel", Step: key})
@@ -310,7 +320,7 @@ func (r *Replay) deliver(step *Step, result *Record, isInserted bool) {
 		r.blockTrial.onDelivery(step)
 	}
 	r.noteSignal(step, result)
-	r.ignored.onDelivery(r, step, result)
+	r.logDelivery(step)
 	step.onResult(result)
 }
 
@@ -329,6 +339,7 @@ func (r *Replay) settle() {
 		r.results = nil
 	}
 	r.reviewUnhandled()
+	r.listUnused()
 	r.release()
 	r.trimTranscript()
 	if !r.HasEnded() && r.Waiting() <= len(r.markers) {

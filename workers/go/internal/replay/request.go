@@ -31,6 +31,8 @@ type Operation struct {
 	Spec      Spec
 	Payload   []byte
 	Body      *Body
+	// Closure is that of the application's code.
+	Closure Closure
 	// FormerDigest is also accepted in a record, unless it is empty. See [FormerDigest].
 	FormerDigest string
 	// Code gets the excerpt of the scope, which is the recorded one in a replay.
@@ -53,14 +55,22 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 		co.misuse("%s: the key %q is repeated; each use of a name in a scope needs its own key", where(), *op.Key)
 	}
 	key, isFormer := r.identify(parent, op)
+	request := origin{coroutine: co.path, block: parent.key, name: op.Name}
+	if op.Key != nil {
+		request.key = "k" + *op.Key
+	}
+	if r.script != nil {
+		key = r.script.keyOf(request, key)
+	}
 	step := newStep(key, op.Spec, parent)
+	step.origin, step.cause = request, co.cause()
 	step.name, step.was, step.body, step.owner, step.handling = op.Name, op.Was, op.Body, co, co.handling
 	step.receipts, step.isOfHandler = co.receipts, co.isInHandler()
 	record := r.journal.take(key)
 	if record != nil && op.FormerDigest != "" && op.FormerDigest == record.Spec.Digest {
 		step.spec.Digest = op.FormerDigest
 	}
-	r.noteCall(step)
+	r.noteCall(step, op)
 	step.returnsSignal = record == nil || record.Spec.ReturnsSignal
 	if record != nil {
 		step.isSkipped, step.isConfirmed = record.Spec.Digest == skipped && op.Late != NotLate, true
@@ -83,7 +93,6 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 	}
 	r.noteInserted(step, record)
 	r.noteRequest(step)
-	r.ignored.onRequest(step)
 	r.track(step, record)
 	return step
 }
@@ -165,7 +174,10 @@ func (r *Replay) compare(step *Step, recorded *Spec, isFormer bool) {
 
 func (r *Replay) track(step *Step, record *Record) {
 	r.add(step)
-	if record != nil && record.Seq > 0 {
+	r.logRequest(step)
+	if r.script != nil {
+		r.queueScripted(step)
+	} else if record != nil && record.Seq > 0 {
 		step.isPast = step.isPast || r.past != nil
 		r.queue(step, record, float64(record.Seq))
 	} else if r.past != nil && r.nullsLeft > 0 && r.past.givesNull(step, r.blockTrial) {
@@ -179,6 +191,9 @@ func (r *Replay) track(step *Step, record *Record) {
 }
 
 func (r *Replay) mayEnter(step *Step) bool {
+	if r.script != nil {
+		return r.entersInScript(step)
+	}
 	isFinished := step.result != nil || step.isPast
 	return !step.isSkipped && (!isFinished || r.past != nil && r.past.blocks[step.key])
 }

@@ -10,8 +10,8 @@ import (
 
 // A signal has its effect on the code's variables once. So before an entry gives back a signal that the code has
 // received, the function is rewound: a new replay runs the transcript without that signal, and replaces this one.
-// If the new replay differs in a recorded step, or does not give the signal back, the code has used it. The signal
-// then stays consumed, and is listed as an open item.
+// If the new replay differs in a recorded step, or does not give the signal back, the signal stays consumed. It also
+// does if the body of a step may have read it.
 
 // keptSignal is the name of an action without an effect. The node returns no signal that an action has followed.
 const keptSignal = "kept_signal"
@@ -28,6 +28,7 @@ type rewinds struct {
 	calls    map[string]call
 	results  map[string]string
 	received map[string]int
+	closures map[Closure]bool
 	// stops has the steps with received signals that the withheld entries stop.
 	stops []stop
 	// isCatchingUp is true until a new replay has reached the place of the old one.
@@ -35,18 +36,30 @@ type rewinds struct {
 }
 
 type call struct {
-	spec  *Spec
-	clock int
+	spec    *Spec
+	clock   int
+	closure Closure
+	// isRequired marks an action, or a step of the main code. hasCodeBranch marks a race with a body or a block.
+	isRequired, hasCodeBranch bool
+}
+
+func (c call) isLike(other call) bool {
+	a, b := c.spec, other.spec
+	return a.Kind == b.Kind && a.Target == b.Target && a.Digest == b.Digest && a.hasTimesOf(b)
 }
 
 type stop struct {
 	step *Step
 	// byReturn means that the end of its block stops it, and no cancel.
 	byReturn bool
+	// helper holds its result, with the signals of these waits.
+	helper *Future
+	waits  []string
 }
 
 func (w *rewinds) begin(records []*Record) {
 	w.calls, w.results, w.received = map[string]call{}, map[string]string{}, map[string]int{}
+	w.closures = map[Closure]bool{}
 	if w.transcript == nil {
 		w.transcript, w.omitted, w.kept = newTranscript(records), map[string]string{}, map[string]bool{}
 	}
@@ -59,17 +72,29 @@ func (r *Replay) trimTranscript() {
 	}
 }
 
-func (r *Replay) noteCall(step *Step) {
-	if r.rewinds.transcript != nil {
-		r.clock++
-		r.rewinds.calls[step.key] = call{new(step.spec), r.clock}
+func (r *Replay) noteCall(step *Step, op *Operation) {
+	if r.rewinds.calls == nil {
+		return
+	}
+	r.clock++
+	r.noteClosure(op.Closure)
+	hasCode := func(f *Future) bool { return f.Kind() == Inline || f.Kind().isBlock() }
+	r.rewinds.calls[step.key] = call{
+		spec: new(step.spec), clock: r.clock, closure: op.Closure,
+		isRequired:    step.spec.Kind.isAction() || step.owner.isMain(),
+		hasCodeBranch: slices.ContainsFunc(op.Branches, hasCode),
 	}
 }
 
-func (r *Replay) noteResult(block *Step, data []byte) {
-	if r.rewinds.transcript != nil && block != r.root {
-		r.rewinds.results[block.key] = Digest(data)
+func (r *Replay) noteResult(block *Step, end Entry) {
+	if r.rewinds.results != nil {
+		r.rewinds.results[block.key] = digestOfEnd(end)
 	}
+}
+
+// digestOfEnd also tells a return from a failure and a continuation.
+func digestOfEnd(end Entry) string {
+	return end.Action + " " + end.ErrorCode + " " + Digest(end.Payload)
 }
 
 // noteReceived runs when the code reads a future.
@@ -90,7 +115,7 @@ func (r *Replay) noteReceived(f *Future) {
 }
 
 func (r *Replay) noteStop(it stop) {
-	mayStore := it.step.hasReceived && (it.step.spec.Kind == Await || !r.definition.HasIsolatedBlocks)
+	mayStore := it.helper != nil || it.step.hasReceived && !r.definition.HasIsolatedBlocks
 	if (mayStore || r.journal.stopped[it.step.key]) && !r.isTrial && !it.step.parent.isOver() {
 		r.rewinds.stops = append(r.rewinds.stops, it)
 	}
@@ -103,18 +128,20 @@ func (r *Replay) noteStopsIn(block *Step) {
 	}
 	for _, step := range block.block.open.sorted() {
 		if !block.isPast && step.spec.Kind.isBlock() {
-			r.noteStop(stop{step, true})
+			r.noteStop(stop{step: step, byReturn: true})
 		}
 	}
 }
 
-// reviewLastStops precedes the entry that ends the function. After a return, no wait can take a signal again. After a
-// failure, a redrive can, and it continues such blocks with their signals. So the failure stops them in place of their
-// cancels, and returns no signal.
+// reviewLastStops precedes the entry that ends the function. After a return, no wait can take a signal again, so only
+// a helper needs a rewind, to show that the result does not have its signal. After a failure, a redrive continues the
+// stopped blocks with their signals. So the failure stops them in place of their cancels, and returns no signal.
 func (r *Replay) reviewLastStops(end Entry) {
 	var remaining []stop
 	for _, it := range r.rewinds.stops {
 		switch {
+		case end.Action != "fail" && (it.helper != nil || r.journal.stopped[it.step.key]):
+			remaining = append(remaining, it)
 		case end.Action != "fail" || it.step.spec.Kind == Await:
 		case it.byReturn:
 			remaining = append(remaining, it)
@@ -159,27 +186,31 @@ func (r *Replay) rewind() *Replay {
 		r.releaseEnd(it.step)
 		waits, isCertain := w.signalsReturnedBy(it)
 		if len(waits) == 0 {
+			waits = it.waits // The replay has not entered the block of the helper.
+		}
+		if len(waits) == 0 {
 			continue
 		}
-		if isCertain && !r.listsAny(waits) {
-			if next := r.replayWithout(waits, it.step); next != nil {
-				r.recordOmission(waits, it)
-				return next
+		var next *Replay
+		var isUsed bool
+		if isCertain && !slices.ContainsFunc(waits, r.isListed) {
+			next, isUsed = r.replayWithout(waits, it)
+		}
+		if next != nil {
+			r.recordOmission(waits, it)
+			return next
+		}
+		r.keep(waits, it.step)
+		// The review at the end of a helper's block shows whether a signal that the code has used is handled.
+		if it.helper == nil || !isUsed {
+			for _, wait := range waits {
+				r.releaseOwn(it.step.parent.key, unhandledSignal, Value, wait)
 			}
 		}
-		return r.replayKeeping(waits, it.step)
+		return r.replayTranscript(w.omitted)
 	}
 	w.stops = nil
 	return nil
-}
-
-// listsAny reports whether the end of a block lists one of these signals as unhandled. It must then stay consumed.
-func (r *Replay) listsAny(waits []string) bool {
-	return slices.ContainsFunc(r.outbox.withheld, func(it item) bool {
-		key := it.entry.Step
-		isListed := func(wait string) bool { return key == ownKey(ParentOf(key), unhandledSignal, wait) }
-		return isOwn(key) && slices.ContainsFunc(waits, isListed)
-	})
 }
 
 // releaseEnd releases the entries with which a stopped block has ended. The node returns more signals of a finished
@@ -238,29 +269,32 @@ func (w *rewinds) signalsReturnedBy(it stop) (waits []string, isCertain bool) {
 	return waits, isCertain
 }
 
-// replayWithout returns a replay that omits the signals of these waits, or nil if the code has used them.
-func (r *Replay) replayWithout(waits []string, stopped *Step) *Replay {
+// replayWithout returns a replay that omits the signals of these waits, or nil if the code may have used them.
+// isUsed means that the replay has shown a use.
+func (r *Replay) replayWithout(waits []string, it stop) (next *Replay, isUsed bool) {
+	stopped := it.step
 	omitted := maps.Clone(r.rewinds.omitted)
 	for _, wait := range waits {
 		omitted[wait] = stopped.key
 	}
-	next := r.replayTranscript(omitted)
-	isStopped := slices.ContainsFunc(next.rewinds.stops, func(it stop) bool { return it.step.key == stopped.key })
-	if next.Fault() != nil || !next.journal.isReplayed() || !isStopped || !r.agreesWith(next, stopped) {
+	next = r.replayTranscript(omitted)
+	isUsed = !r.agreesWith(next, it)
+	isStopped := slices.ContainsFunc(next.rewinds.stops, func(other stop) bool { return other.step.key == stopped.key })
+	if next.Fault() != nil || !next.journal.isReplayed() || !isStopped || isUsed || r.mayHaveRead(next, waits, it) {
 		next.Close()
-		return nil
+		return nil, isUsed
 	}
-	return next
+	return next, false
 }
 
 // agreesWith compares the inputs, times and results that are recorded outside the stopped step. A replay by itself
 // checks no times, no published values, and nothing in finished blocks. Both replays run the same code, so an edit of a
-// duration is no difference.
-func (r *Replay) agreesWith(next *Replay, stopped *Step) bool {
-	t := r.rewinds.transcript
+// duration is no difference. The result of a helper's block counts even if it is not recorded yet.
+func (r *Replay) agreesWith(next *Replay, it stop) bool {
+	t, stopped := r.rewinds.transcript, it.step
 	for key, call := range r.rewinds.calls {
 		other, isRequested := next.rewinds.calls[key]
-		isChanged := isRequested && (other.spec.Digest != call.spec.Digest || !other.spec.hasTimesOf(call.spec))
+		isChanged := isRequested && !call.isLike(other)
 		isMissing := !isRequested && call.spec.Kind.isAction() && !r.options.IsSampled
 		if (isChanged || isMissing) && t.records[key] != nil && !isAtOrBelow(key, stopped.key) {
 			return false
@@ -268,24 +302,21 @@ func (r *Replay) agreesWith(next *Replay, stopped *Step) bool {
 	}
 	for key, digest := range r.rewinds.results {
 		other, hasReturned := next.rewinds.results[key]
-		if _, hasSucceeded := t.outcome(key); hasSucceeded && hasReturned && other != digest {
+		_, hasSucceeded := t.outcome(key)
+		if (hasSucceeded || it.helper != nil && it.helper.co.block.key == key) && hasReturned && other != digest {
 			return false
 		}
 	}
 	return true
 }
 
-// replayKeeping returns a replay in which a stopped step keeps the signals of these waits.
-func (r *Replay) replayKeeping(waits []string, stopped *Step) *Replay {
+// keep has a stopped step keep the signals of these waits in the next replay.
+func (r *Replay) keep(waits []string, stopped *Step) {
 	w := &r.rewinds
 	w.kept[stopped.key] = true
 	if hasEnded, _ := w.transcript.outcome(stopped.key); !hasEnded {
 		r.releaseOwn(w.transcript.openScope(stopped.key, waits[0]), keptSignal, Attributes, waits[0])
 	}
-	for _, wait := range waits {
-		r.releaseOwn(stopped.parent.key, unhandledSignal, Value, wait)
-	}
-	return r.replayTranscript(w.omitted)
 }
 
 // openScope returns a scope or iteration at or below an open block, to which a step can be added.
@@ -315,8 +346,8 @@ func (t *transcript) openScope(block, wait string) string {
 
 func ownKey(scope, name, wait string) string { return scope + "." + name + "@u" + Hash(wait) }
 
-// releaseOwn adds a step of the SDK about a wait, ahead of all withheld entries.
-func (r *Replay) releaseOwn(scope, name string, kind Kind, wait string) {
+// ownStep returns a step of the SDK about a wait, and the entry that adds it.
+func (r *Replay) ownStep(scope, name string, kind Kind, wait string) (*Step, Entry) {
 	input := []byte("{}")
 	if kind == Value {
 		input, _ = json.Marshal(wait) // A string cannot fail.
@@ -325,8 +356,14 @@ func (r *Replay) releaseOwn(scope, name string, kind Kind, wait string) {
 	if r.unverified == nil {
 		step.spec.BuildID = r.options.BuildID
 	}
-	if r.rewinds.transcript.records[step.key] == nil {
-		r.releaseItem(item{step, Entry{Action: "add", Step: step.key, Payload: input, Seen: r.seen}})
+	return step, Entry{Action: "add", Step: step.key, Payload: input, Seen: r.seen}
+}
+
+// releaseOwn adds such a step ahead of all withheld entries.
+func (r *Replay) releaseOwn(scope, name string, kind Kind, wait string) {
+	step, entry := r.ownStep(scope, name, kind, wait)
+	if t := r.rewinds.transcript; t == nil || t.records[step.key] == nil {
+		r.releaseItem(item{step, entry})
 	}
 }
 

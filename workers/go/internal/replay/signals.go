@@ -27,10 +27,9 @@ func (r *Replay) noteRequest(step *Step) {
 		note(&block.hasActed, &block.signals)
 	}
 	for co := step.owner; co != nil; co = co.parent {
-		if note(&co.hasActed, &co.signals); kind != Await {
-			co.noteAction(kind)
-		}
+		note(&co.hasActed, &co.signals)
 	}
+	step.owner.noteStep(&step.spec)
 	if kind == Await {
 		r.noteWait(step.key)
 	}
@@ -158,12 +157,13 @@ func (r *Replay) revoke(step *Step) {
 		r.add(step)
 		step.future.finished = 0
 	}
-	r.takeBack(step)
+	r.takeBack(stop{step: step})
 }
 
 // takeBack has the node return the signal of a revocable result.
-func (r *Replay) takeBack(step *Step) {
-	r.noteStop(stop{step: step})
+func (r *Replay) takeBack(it stop) {
+	r.noteStop(it)
+	step := it.step
 	seen := min(r.seen, step.result.Seq-1)
 	step.result, step.isDelivered, step.isWithheld, step.isStopping = nil, false, false, true
 	// The entries of a step that was finished when the replay began would be dropped.

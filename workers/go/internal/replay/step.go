@@ -45,8 +45,11 @@ type Step struct {
 	receipts    []*receipt
 	// lastMain is the code of a scope, or of the latest iteration of a repeat. It stays set when that has ended.
 	lastMain *coroutine
-	// causesEnd marks a wait whose signal the function's own coroutine has reacted to.
-	causesEnd, isReadByMain bool
+	// These describe it to a trial. cause is the newest signal that its owner had, and position that of its result.
+	origin     origin
+	cause      *heldSignal
+	position   uint64
+	wasEntered bool
 
 	// result is queued or delivered.
 	result   *Record
@@ -67,8 +70,8 @@ type block struct {
 	counts     map[string]int
 	// unread has the started futures whose results no code has read.
 	unread set[*Future]
-	// helpers has the coroutines that have ended with a signal, and whose results no code has read. A cancel keeps them.
-	helpers set[*Future]
+	// holders has the background coroutines that may have pending signals, even if they have ended or are cancelled.
+	holders set[*coroutine]
 	// losers may take a signal, although they have lost a Select or were left behind by a failed All.
 	losers set[*Future]
 	// outcome is set while the block waits for its listeners.
@@ -153,7 +156,7 @@ func (r *Replay) remove(step *Step) {
 }
 
 func (r *Replay) openBlock(step *Step) {
-	step.block = &block{}
+	step.block, step.wasEntered = &block{}, true
 	r.open.late.delete(step)
 	if step.parent != nil {
 		r.open.entered++
@@ -181,6 +184,9 @@ func (r *Replay) leave(step *Step) {
 	}
 	if step.parent != nil {
 		r.open.entered--
+	}
+	if r.script != nil && step.parent != nil {
+		r.queueScripted(step)
 	}
 }
 

@@ -1,8 +1,6 @@
 package replay
 
 import (
-	"encoding/json"
-	"maps"
 	"slices"
 	"strings"
 )
@@ -59,6 +57,14 @@ func (f *Future) receipts() []*receipt {
 	}
 	if wait := f.replay.lastWaits[key]; wait != nil {
 		return []*receipt{{wait: wait.Step, signal: wait.Spec.Target}}
+	}
+	// A sampled journal may lack the branches of a race.
+	if isRace && f.op.Branches[f.result.Winner].Kind() == Await {
+		winner, instance := &f.op.Branches[f.result.Winner].op, "1"
+		if winner.Key != nil {
+			instance = "k" + Hash(*winner.Key)
+		}
+		return []*receipt{{wait: key + "@" + instance, signal: winner.Spec.Target}}
 	}
 	return nil
 }
@@ -152,27 +158,41 @@ func (co *coroutine) handles(it *receipt) bool {
 	return !onlyWaits
 }
 
-// listUnhandled precedes the entry that returns from a block, or continues as new.
-func (r *Replay) listUnhandled(ending *Step, ignored []*Step) {
+// listUnfinished precedes the entry that returns from a block, or continues as new.
+func (r *Replay) listUnfinished(ending *Step) {
 	if r.isTrial || ending.isPast {
 		return
 	}
-	waits := map[string]bool{}
-	for _, wait := range slices.Concat(unfinishedIn(ending, ending), r.strandedIn(ending, ending)) {
-		waits[wait] = true
-	}
-	for _, wait := range ignored {
-		waits[wait.key] = true
-	}
-	for _, wait := range slices.Sorted(maps.Keys(waits)) {
-		input, _ := json.Marshal(wait) // A string cannot fail.
-		spec := Spec{Kind: Value, Digest: Digest(input), Source: "orbit-sdk"}
-		if r.unverified == nil {
-			spec.BuildID = r.options.BuildID
-		}
-		step := newStep(ownKey(ending.key, unhandledSignal, wait), spec, ending)
-		if r.journal.own[step.key] == nil {
-			r.push(step, Entry{Action: "add", Step: step.key, Payload: input})
+	for _, wait := range slices.Sorted(slices.Values(unfinishedIn(ending, ending))) {
+		if r.markListed(wait) {
+			step, entry := r.ownStep(ending.key, unhandledSignal, Value, wait)
+			r.push(newStep(step.key, step.spec, ending), entry)
 		}
 	}
+}
+
+// list lists the signal of a wait, ahead of all withheld entries.
+func (r *Replay) list(scope, wait string) {
+	if r.markListed(wait) {
+		r.releaseOwn(scope, unhandledSignal, Value, wait)
+	}
+}
+
+// noteListed finds the signals that the journal lists.
+func (r *Replay) noteListed() {
+	r.listed = map[string]bool{}
+	for _, record := range r.records {
+		if _, hash, ok := strings.Cut(record.Step, "."+unhandledSignal+"@u"); ok {
+			r.listed[hash] = true
+		}
+	}
+}
+
+func (r *Replay) isListed(wait string) bool { return len(r.listed) > 0 && r.listed[Hash(wait)] }
+
+// markListed is false if the signal is listed already.
+func (r *Replay) markListed(wait string) bool {
+	isNew := !r.isListed(wait)
+	r.listed[Hash(wait)] = true
+	return isNew
 }
