@@ -9,6 +9,7 @@ import (
 
 func spin(before func()) {
 	before()
+	//lint:ignore SA5002 It never runs.
 	for {
 	}
 }
@@ -19,7 +20,7 @@ func TestAnEmptyLoopIsReportedAtItsLine(t *testing.T) {
 	_, first := function.FileLine(function.Entry())
 	for pc := function.Entry(); runtime.FuncForPC(pc) == function; pc++ {
 		if _, line := function.FileLine(pc); line == 1 {
-			got, want := loopLine(fmt.Sprintf("%#x", pc), "monitor_test.go:1"), fmt.Sprint("monitor_test.go:", first+2)
+			got, want := loopLine(fmt.Sprintf("%#x", pc), "monitor_test.go:1"), fmt.Sprint("monitor_test.go:", first+3)
 			if got != want {
 				t.Errorf("got %s, want %s", got, want)
 			}
