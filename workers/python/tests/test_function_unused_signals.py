@@ -382,11 +382,62 @@ async def test_signal_that_a_scope_stores_for_the_code_around_it_is_handled(play
     assert await play(scenario, "b1") == Outcome([1])
 
 
+async def test_without_a_trial_a_helper_with_a_result_is_listed_although_it_sets_a_flag(play, monkeypatch):
+    async def scenario(ctx):
+        async def prefetch():
+            try:
+                return await job(ctx)
+            finally:
+                status["is_waiting"] = False
+
+        status = {}
+        await is_unawaited(ctx, prefetch())
+
+    monkeypatch.setattr(step_log, "MAX_BYTES", 0)
+    assert await play(scenario, "b1") == Outcome(listed=[1])
+
+
+async def in_a_repeat(ctx, work):
+    async def turn(number):
+        await work()
+        return Done(None) if number else 1
+
+    await ctx.repeat("turns", 0, turn)
+
+
+async def in_a_cancelled_scope(ctx, work):
+    async def body():
+        await work()
+        await work()
+        is_done.set()
+        await ctx.sleep("day", "1d")
+
+    is_done = asyncio.Event()
+    task = asyncio.create_task(ctx.scope("work", body))
+    await is_done.wait()
+    task.cancel()
+
+
+@pytest.mark.parametrize("run", [in_a_repeat, in_a_cancelled_scope])
+async def test_entries_that_blocks_have_left_are_listed_if_those_change_outer_state(play, run):
+    async def scenario(ctx):
+        async def work():
+            results.append(await ctx.step("work", abs, items.pop(0)))
+
+        items, results = [], []
+        on(ctx, B, items.append)
+        await close(ctx)
+        await run(ctx, work)
+        return results
+
+    assert await play(scenario, "b1 b2 b3") == Outcome([1, 2], listed=[3])
+
+
 @pytest.fixture
 def trial_sizes(monkeypatch):
-    def note(self, replay, steps):
-        sizes.append(len(steps))
-        begin(self, replay, steps)
+    def note(self, replay, steps, closed_blocks):
+        sizes.append(len(steps) + len(closed_blocks))
+        begin(self, replay, steps, closed_blocks)
 
     sizes, begin = [], SignalTrial.__init__
     monkeypatch.setattr(SignalTrial, "__init__", note)

@@ -93,6 +93,11 @@ class Receipt:
         return self.resets_timer and self.has_led_to(("await", *BLOCKS))
 
     @property
+    def is_kept_outside(self) -> bool:
+        """True if its code plainly changes outer state. A helper with a result may only have set a flag there."""
+        return self.is_plainly_stored and not (isinstance(task := self.receiver, Task) and task.has_value)
+
+    @property
     def receiver(self) -> object:
         """A task that has only fetched the signal leaves it to the one above it."""
         holders = self.holders()
@@ -209,7 +214,7 @@ class PendingSignals:
         if previous := receipts.get(self._newest_keys.get(task, "")):
             previous.request = None  # It holds the payload.
         self._newest_keys[task] = request.key
-        is_stored = task.is_main or self._replay.unread.may_have_effect(request)
+        is_stored = task.is_main or (request.body is not None and self._replay.unread.may_have_effect(request))
         self._delivered = receipts[request.key] = Receipt(
             request.key,
             [key for it in takers for key in _with_earlier_instances(it)] if request.enter else [request.key],

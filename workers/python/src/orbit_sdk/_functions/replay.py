@@ -485,12 +485,12 @@ class Replay:
     def _close_scope(self, scope: Scope) -> None:
         self.kept.stop(scope)
         self.loop.close_scope(scope)
-        self.log.close(scope)
         self.pending.close(scope)
         self.signals.note_unread(self.unread.take(scope))
         for key in list(scope.open_steps):
             self.signals.note_stop(self.open[key])
             self.forget(self.open[key])
+        self.log.close(scope)
         if scope.snapshot:
             self._scope_paths -= Counter([name_path(scope.key)])
             self.has_outer_writes = self.has_outer_writes or scope.snapshot.has_changed()

@@ -20,6 +20,7 @@ from .kept_signals import without_returned
 from .names import name_path
 from .replay import Replay
 from .signal_trial import SignalTrial
+from .step_log import Records
 from .trials import Trials
 
 
@@ -86,8 +87,8 @@ class _Resumption:
         self._enter_blocks(replay)
 
 
-def _begin_signal_trial(replay: Replay, steps: Sequence[pb.FunctionStep]) -> SignalTrial:
-    _spawn_code(trial := SignalTrial(replay, steps))
+def _begin_signal_trial(replay: Replay, steps: Records, closed_blocks: Records) -> SignalTrial:
+    _spawn_code(trial := SignalTrial(replay, steps, closed_blocks))
     return trial
 
 

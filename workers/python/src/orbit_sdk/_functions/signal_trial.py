@@ -1,28 +1,34 @@
 """A trial replay in which some signals are missing or arrive later. It sends nothing, and traces what the code does."""
 
-from collections.abc import Callable, Collection, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable
 from copy import copy
 
 from .._gen import worker_pb2 as pb
+from .finished_blocks import KnownBlocks
 from .journal import INPUT_FIELDS
 from .loop import Scope
 from .replay import Replay
 from .step import Request
+from .step_log import Records
 from .unused_signals import END, Trace, TracedStep
 
 
 class SignalTrial(Replay):
-    def __init__(self, replay: Replay, steps: Sequence[pb.FunctionStep]) -> None:
+    def __init__(self, replay: Replay, steps: Records, closed_blocks: Records) -> None:
         super().__init__(replay.function, replay.task, steps, None)
         self.is_trial = self.loop.is_silent = True
         self.is_mocked = replay.is_mocked
+        if closed_blocks:
+            iterations = [it for it in steps if it.step.rpartition("#")[2].isdigit()]
+            self.entered = KnownBlocks([*closed_blocks, *iterations], is_sampled=False)
+            self.journal.add_inner(it for it in closed_blocks if it.step not in self.journal.unrequested)
         self._real = replay
         self._trace: Trace = {}
         self._scope_key = ""
         self._omitted: Collection[str] = ()
         self._visible: Callable[[Request], object] = lambda _: None
         # The code has caused these results itself.
-        self._cancelled = {it.step for it in steps if it.error_code == "STEP_CANCELLED"}
+        self._cancelled = {it.step for it in (*steps, *closed_blocks) if it.error_code == "STEP_CANCELLED"}
         # The step whose result the code reacts to.
         self._cause = ""
 
@@ -62,8 +68,9 @@ class SignalTrial(Replay):
         super().start(request)
 
     def forget(self, request: Request) -> None:
-        """The trial does not enter a finished block, which may have read the state at any time until now."""
-        if request.enter and END not in self._trace and (step := self._trace.get(request.key)):
+        """A block whose steps the trial lacks may have read the state at any time until now."""
+        is_known = self.entered and request.key in self.entered
+        if request.enter and not is_known and END not in self._trace and (step := self._trace.get(request.key)):
             step.visible = self._visible(request)
         super().forget(request)
 

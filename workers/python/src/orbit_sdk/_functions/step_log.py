@@ -1,7 +1,7 @@
 """The steps of the open scopes and their delivered results, from which a `SignalTrial` replays the run.
 
-A replay does not enter finished blocks and earlier iterations. The log drops those too, so that it is the same
-after a restart.
+A replay enters finished blocks and earlier iterations only if one of them has changed outer state. The log does the
+same, so that a restart changes no decision. It keeps only the steps of those that may change such state.
 """
 
 from collections import defaultdict
@@ -26,6 +26,8 @@ SEQ_SPACING = MAX_BYTES // STEP_BYTES + 1
 # Each trial of a block repeats the steps around it. Without this limit, a loop of blocks would take quadratic time.
 MAX_OUTER_STEPS = 200
 
+type Records = Sequence[pb.FunctionStep]
+
 
 @dataclass
 class LoggedStep:
@@ -49,6 +51,9 @@ class _ScopeLog:
     # The generated defaults. The code does not request them.
     values: dict[str, LoggedStep] = field(default_factory=dict)
     bytes: int = 0
+    # The closed blocks that may have changed outer state, and their steps.
+    inner: dict[str, LoggedStep] = field(default_factory=dict)
+    inner_bytes: int = 0
 
     def grow(self, size: int) -> None:
         self.bytes += size
@@ -56,11 +61,18 @@ class _ScopeLog:
             self.steps.clear()
             self.values.clear()
 
+    def keep(self, key: str, block: _ScopeLog) -> None:
+        self.inner_bytes += STEP_BYTES + block.bytes + block.inner_bytes
+        if self.inner_bytes > MAX_BYTES or key not in self.steps:
+            self.inner.clear()
+        else:
+            self.inner |= {key: self.steps[key]} | block.steps | block.values | block.inner
+
 
 class StepLog:
     def __init__(self) -> None:
-        # Starts a replay of these steps. None if the function has no signals, and in a trial.
-        self.begin_trial: Callable[[Sequence[pb.FunctionStep]], SignalTrial] | None = None
+        # Starts a replay of these steps and closed blocks. None if the function has no signals, and in a trial.
+        self.begin_trial: Callable[[Records, Records], SignalTrial] | None = None
         self._scopes: defaultdict[Scope, _ScopeLog] = defaultdict(_ScopeLog)
         self._seqs = count(SEQ_SPACING, SEQ_SPACING)
 
@@ -90,15 +102,25 @@ class StepLog:
             log.grow(len(payload))
 
     def close(self, scope: Scope) -> None:
-        self._scopes.pop(scope, None)
+        log = self._scopes.pop(scope, None) or _ScopeLog()
+        if self.begin_trial and scope.parent and (log.inner_bytes or (scope.body and scope.may_collect)):
+            self._scopes[scope.parent].keep(scope.key, log)
 
     def is_complete(self, scope: Scope) -> bool:
         return self._scopes[scope].bytes <= MAX_BYTES
 
     def steps_for(self, scope: Scope) -> dict[str, LoggedStep] | None:
-        """All steps that a trial of this scope needs. None if they are too many."""
-        logs = {key: log for key, log in self._scopes.items() if not key.is_closed}
-        outer_steps = sum(len(log.steps) for key, log in logs.items() if scope not in key.chain())
-        if outer_steps > MAX_OUTER_STEPS or sum(log.bytes for log in logs.values()) > MAX_BYTES:
+        """The steps of the open scopes. None if they are too many for a trial of this scope."""
+        if not self._fits(scope, lambda log: (len(log.steps), log.bytes)):
             return None
-        return {key: step for log in logs.values() for key, step in (log.steps | log.values).items()}
+        return {key: step for log in self._scopes.values() for key, step in (log.steps | log.values).items()}
+
+    def closed_blocks_for(self, scope: Scope) -> dict[str, LoggedStep]:
+        """Empty if they have too many steps."""
+        if not self._fits(scope, lambda log: (len(log.inner), log.inner_bytes)):
+            return {}
+        return {key: step for log in self._scopes.values() for key, step in log.inner.items()}
+
+    def _fits(self, scope: Scope, size: Callable[[_ScopeLog], tuple[int, int]]) -> bool:
+        outer_steps = sum(size(log)[0] for key, log in self._scopes.items() if scope not in key.chain())
+        return outer_steps <= MAX_OUTER_STEPS and sum(size(log)[1] for log in self._scopes.values()) <= MAX_BYTES

@@ -69,7 +69,7 @@ def settle(replay: Replay, scope: Scope, entry: pb.FunctionEntry) -> list[str]:
         unused += filter(None, [trials.unused_suffix(groups.pop(0))])
     for group in groups:
         if not _give_back(replay, group, is_unused=False):
-            listed += (it for it in group if not (it.is_plainly_stored or it.is_heartbeat))
+            listed += (it for it in group if not (it.is_kept_outside or it.is_heartbeat))
     everything = [it for group in unused for it in group]
     are_all_unused = len(unused) < 2 or trials.is_same_without(everything)
     by_receiver = _by_receiver(receipts) if unused else {}
@@ -128,6 +128,9 @@ class _Trials:
         self._replay = replay
         self._scope = scope
         self._records: dict[str, pb.FunctionStep] = {}
+        # The keys of the steps of open scopes, and those of the closed blocks to enter and of their steps.
+        self._open_keys: set[str] = set()
+        self._closed_keys: set[str] = set()
         self._bodies: dict[str, object] = {}
         # For each body, the ids of the objects that the real run reaches. A trial shares only those that outlive a run.
         self._shared: dict[str, set[int]] = {}
@@ -139,14 +142,18 @@ class _Trials:
         return self._count < MAX_TRIALS and self._count * len(self._records) < MAX_TRIAL_STEPS
 
     def begin(self, oldest: str, end: tuple[str, bytes] | None) -> bool:
-        """False if no trial can reproduce the run, for example because it needs the changes of a finished block."""
+        """False if no trial can reproduce the run, for example because it lacks the steps of too many finished blocks."""
         if (steps := self._replay.log.steps_for(self._scope)) is None or oldest not in steps:
             return False
+        self._open_keys = set(steps)
+        if self._replay.has_outer_writes:
+            steps |= (closed := self._replay.log.closed_blocks_for(self._scope))
+            self._closed_keys = set(closed)
         self._records = {key: step.record(key) for key, step in steps.items()}
         self._bodies = {key: it.body for key, it in steps.items() if not 0 < it.seq < steps[oldest].seq}
         self._control = self._run(self._records) or {}
         has_same_end = (self._control[END].call if END in self._control else None) == end
-        return has_same_end and all(key in self._control or is_internal(key) for key in steps)
+        return has_same_end and all(key in self._control or is_internal(key) for key in self._open_keys)
 
     def unused_suffix(self, group: list[Receipt]) -> list[Receipt]:
         """The newest comes first, because two that undo each other have had an effect."""
@@ -228,11 +235,11 @@ class _Trials:
         timers = (key for key, step in control.items() if step.is_lost_timer and step.cause in rounds)
         records = self._records | {it.step: it for it in changed}
         records |= {key: pb.FunctionStep(step=key, spec=records[key].spec) for key in (*omitted, *timers)}
-        for key in missing:
+        ignored = missing.union(omitted)
+        for key in (*missing, *(it for it in self._closed_keys if not ignored.isdisjoint(blocks_around(it)))):
             records.pop(key, None)
         if (trace := self._run(records, set(omitted), missing)) is None:
             return False
-        ignored = missing.union(omitted)
         return all(
             self._is_same_step(key, control.get(key), trace.get(key), is_timed=not changed)
             for key in control.keys() | trace.keys()
@@ -257,7 +264,9 @@ class _Trials:
     ) -> Trace | None:
         def run() -> Trace | None:
             assert self._replay.log.begin_trial
-            with closing(self._replay.log.begin_trial(list(records.values()))) as trial:
+            steps = [it for key, it in records.items() if key in self._open_keys]
+            closed_blocks = [it for key, it in records.items() if key in self._closed_keys]
+            with closing(self._replay.log.begin_trial(steps, closed_blocks)) as trial:
                 trial.journal.reserved = set(missing)
                 return trial.run(self._scope.key, set(omitted), self._visible)
 
