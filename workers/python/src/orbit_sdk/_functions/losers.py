@@ -3,8 +3,8 @@
 The later wait replaces that of the loser, which is cancelled. The loser does not notice: it waits anew, in another
 step, if the code awaits it again. The recorded STEP_CANCELLED puts a replay into the same state.
 
-A signal that a loser has received goes back for the later wait only if the loser cannot have changed outer state, or if a
-trial shows that the change had no effect. Otherwise `unused_signals` decides at the end of the scope.
+A signal that a loser has received goes back for the later wait only if the loser cannot have changed outer state, or if
+a trial shows that the change had no effect. Otherwise `unused_signals` decides at the end of the scope.
 """
 
 import asyncio

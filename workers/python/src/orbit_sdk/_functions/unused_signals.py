@@ -1,7 +1,7 @@
 """Decides at the end of a scope which of its pending signals had no effect, and gives them back or lists them.
 
-The evidence is a trial: a signal is *unused* if the code does the same without it. An analysis of the code can only turn
-a give-back into an open item. An unused signal is an open item, unless:
+The evidence is a trial: a signal is *unused* if the code does the same without it. An analysis of the code can only
+turn a give-back into an open item. An unused signal is an open item, unless:
 
 - Its helper has ended with it, has only waited, and no step's body can have seen it. It goes back to the buffer.
 - Another signal has overwritten it, it only repeats another, or it has only reset a timer. It counts as handled.
@@ -142,7 +142,7 @@ class _Trials:
         return self._count < MAX_TRIALS and self._count * len(self._records) < MAX_TRIAL_STEPS
 
     def begin(self, oldest: str, end: tuple[str, bytes] | None) -> bool:
-        """False if no trial can reproduce the run, for example because it lacks the steps of too many finished blocks."""
+        """False if no trial can reproduce the run, for example because it lacks the steps of finished blocks."""
         if (steps := self._replay.log.steps_for(self._scope)) is None or oldest not in steps:
             return False
         self._open_keys = set(steps)
@@ -225,7 +225,7 @@ class _Trials:
         return found
 
     def is_same(self, omitted: Sequence[str], changed: Sequence[pb.FunctionStep] = ()) -> bool:
-        """Makes a trial without some results, and with others changed. A change also lets steps begin at other times."""
+        """Makes a trial without some results, and with others changed. After a change, steps may begin later."""
         control = self._control
         missing = self.consequences(omitted)
         if any(control[key].kind == END or self._kinds_of(key, control[key]) & ACTIONS for key in missing):
