@@ -431,3 +431,20 @@ func TestTheSignalOfALoserThatIsStoppedBetweenTwoStepsIsListed(t *testing.T) {
 		return 0
 	}, "note=1 clearing", 0, "item@1"}})
 }
+
+func TestABodyThatWasStoppedBeforeASignalDoesNotKeepIt(t *testing.T) {
+	liveAndReplayed(t, "Race", func(x *fixture) {
+		r := x.launch(func(f *flow, _ int) (total int, _ error) {
+			slow := func(ctx context.Context, _ int) (int, error) { <-ctx.Done(); return len(x.name), ctx.Err() }
+			work := orbit.Scope(f, "work", func(f *flow) (int, error) { return orbit.Step(f, "slow", slow, 1).Get() })
+			orbit.Race(f, "race", work, f.Sleep("end", 0)).Get()
+			orbit.Select(f, orbit.Go(f, store(&total)), f.Sleep("limit", 0))
+			gate(f)
+			n, err := orbit.Wait(f, "later", note).Get()
+			return total + n, err
+		})
+		r.play("gate note=7 proceed=0")
+		r.await("SignalReturned", "item")
+		r.wantResult(7)
+	})
+}

@@ -1,8 +1,10 @@
 package replay
 
 import (
+	"math"
 	"reflect"
 	"runtime"
+	"slices"
 	"strings"
 	"unsafe"
 )
@@ -77,15 +79,14 @@ func (r *Replay) mayHaveRead(next *Replay, waits []string, it stop) bool {
 		return false
 	}
 	records := r.rewinds.transcript.records
-	first := records[it.step.key].Seq - 1 // The 0 of an open step wraps around.
-	for _, wait := range waits {
-		if record := records[wait]; record != nil {
-			first = min(first, record.Seq-1)
+	first := uint64(math.MaxUint64)
+	for _, key := range append(slices.Clip(waits), it.step.key) {
+		if record := records[key]; record != nil && record.Seq > 0 {
+			first = min(first, record.Seq)
 		}
 	}
 	for key, call := range r.rewinds.calls {
-		record := records[key]
-		if record == nil || record.Seq-1 <= first || isAtOrBelow(key, it.step.key) || isAtOrBelow(it.step.key, key) {
+		if isAtOrBelow(key, it.step.key) || isAtOrBelow(it.step.key, key) || !r.hasRunAfter(key, first) {
 			continue
 		}
 		isCapturing := call.closure != (Closure{}) && !next.rewinds.closures[call.closure]
@@ -95,4 +96,17 @@ func (r *Replay) mayHaveRead(next *Replay, waits []string, it stop) bool {
 		}
 	}
 	return false
+}
+
+// hasRunAfter reports whether a recorded step was still open after this seq. If some replays skip its finished block,
+// it does not count, so that all decide alike.
+func (r *Replay) hasRunAfter(key string, seq uint64) bool {
+	records := r.rewinds.transcript.records
+	skipsBlocks := r.definition.HasIsolatedBlocks || r.options.IsSampled
+	for block := range blocksAround(key) {
+		if record := records[block]; record != nil && record.Seq > 0 && (skipsBlocks || record.Seq <= seq) {
+			return false
+		}
+	}
+	return records[key] != nil && (records[key].Seq == 0 || records[key].Seq > seq)
 }

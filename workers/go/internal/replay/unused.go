@@ -10,9 +10,10 @@ import (
 // unless another signal has overwritten it, or it only repeats the signal before it.
 
 const (
-	// An end makes about maxTrials trials, and more while they have replayed fewer than maxTrialSteps steps.
-	maxTrials     = 64
-	maxTrialSteps = 100_000
+	// An end makes any trials until they have replayed cheapTrialSteps steps. Beyond that, it makes about maxTrials,
+	// and none for a listener whose code has had an effect elsewhere, as in another iteration of a loop.
+	cheapTrialSteps = 20_000
+	maxTrials       = 64
 	// maxOuterSteps bounds the steps outside a block that its trial repeats, so that a loop stays linear.
 	maxOuterSteps = 200
 	// maxPayloadTrials bounds the different payloads that are tested for a repetition.
@@ -72,11 +73,15 @@ func (v *review) run() (listed []*heldSignal) {
 	v.runBase()
 	slices.SortFunc(v.holders, func(a, b *coroutine) int { return cmp.Compare(b.heldAt, a.heldAt) })
 	var untested *heldSignal
+	hasHadEffect := map[string]bool{}
 	for _, co := range v.holders {
+		source := co.future.op.Spec.Source
+		isWorthTrial := v.trials < maxTrials && !(hasHadEffect[source] && co.isListener())
 		switch pending, previous := co.pendingSignals(); {
 		case len(pending) == 0:
-		case v.base != nil && (v.trials < maxTrials || v.trials*len(v.base.script.steps) < maxTrialSteps):
-			listed = append(listed, v.judge(pending, previous)...)
+		case v.base != nil && (isWorthTrial || v.trials*len(v.base.script.steps) < cheapTrialSteps):
+			unused := v.judge(pending, previous)
+			listed, hasHadEffect[source] = append(listed, unused...), len(unused) == 0
 		case co.isListener():
 			untested = pending[0]
 		default:
