@@ -59,8 +59,8 @@ impl Redeliver {
                 "the run began before cluster format 5, so its handler would repeat its work under new keys",
             ));
         }
-        let follows =
-            |row: &&EffectRow| key::is_under(&row.unit, &item.scope) && row.updated_at_ms >= received.timestamp_ms;
+        let reach = reach_of(item);
+        let follows = |row: &&EffectRow| key::is_under(&row.unit, reach) && row.updated_at_ms >= received.timestamp_ms;
         let may_stand =
             |row: &&EffectRow| row.may_be_in_force || !row.children().is_empty() && row.state != EffectState::Undone;
         let mut standing = ledger.effects.iter().filter(follows).filter(may_stand);
@@ -83,6 +83,11 @@ impl Redeliver {
     pub fn work<'l>(ledger: &'l Ledger, item: &'l Item) -> impl Iterator<Item = &'l EffectRow> + Clone {
         ledger.effects.iter().filter(|row| key::is_handler_path(&item.unit) && key::is_under(&row.unit, &item.unit))
     }
+}
+
+/// The block whose work may depend on the signal. The code of a function can pass it to any of its steps.
+fn reach_of(item: &Item) -> &str {
+    function_of(&item.scope).unwrap_or(&item.scope)
 }
 
 /// True if a handler of `current` sends this request of a handler with the same key. A key derives from the unit's

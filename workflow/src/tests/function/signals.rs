@@ -1,6 +1,7 @@
 //! Signals that had no effect go back to the buffer.
 
 use super::*;
+use crate::command::redeliver::Redeliver;
 use crate::command::release::ReleaseNext;
 use crate::command::update_function::EntryDetails;
 use crate::event::Seq;
@@ -157,6 +158,27 @@ fn signal_that_a_stopped_block_has_collected_is_an_item_only_if_it_began_work() 
         let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
         let dropped = ledger.open_items().filter(|item| item.signal.is_some());
         assert_eq!(dropped.count(), items, "{spec} {has_begun_work}");
+    }
+}
+
+#[test]
+fn dropped_signal_is_delivered_again_only_if_no_step_of_its_function_has_followed() {
+    let reported = adding("main.unhandled_signal@g0", r#"{"kind":"value"}"#, r#""main.a@1.w@1""#);
+    for end in [reported, FunctionEntry::Cancel("main.a@1".into())] {
+        for has_paid_since in [false, true] {
+            let mut run = activated();
+            run.add("main.earlier@1", TASK).succeed("main.earlier@1", "0").now_ms += 1;
+            run.add("main.a@1", SCOPE).add("main.a@1.w@1", WAIT).signal("go", "1");
+            if has_paid_since {
+                run.add("main.debit@1", TASK).succeed("main.debit@1", "0");
+            }
+            run.update(end.clone()).add("main.next@1", r#"{"kind":"continue_as_new"}"#);
+            let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
+            let item = ledger.open_items().next().unwrap();
+            let received = run.history.iter().find(|it| Some(it.seq) == item.signal).unwrap();
+            let delivery = Redeliver::new(&run.run, &ledger, item, received, run.run.definition());
+            assert_eq!(delivery.is_err(), has_paid_since, "{end:?}");
+        }
     }
 }
 
