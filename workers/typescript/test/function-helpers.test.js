@@ -22,11 +22,8 @@ async function play(t, options, code, moves) {
     else await execution.signal(move.split("=")[0], Number(move.split("=")[1] ?? 1));
   }
   const result = await execution.result();
-  let listed = 0;
-  for await (const { type, step } of execution.history({ run: 1 })) {
-    if (type === "StepAdded" && step.includes(".unhandled_signal@")) listed++;
-  }
-  return [result, listed];
+  const { ledgers } = await node.client.stub.getEffects({ executionId: execution.id });
+  return [result, ledgers[0].openItems.length];
 }
 
 /** The helpers share `state.total`. */
@@ -110,24 +107,24 @@ const CASES = [
   ["a store in a method", "first@1", "stored"],
   ["a write as a callback", "first@1", "stored"],
   ["a call as a callback", "first@1", "stored"],
-  ["a bound callback", "first@1", "stored and listed"],
-  ["a store and a value", "first@1", "stored and listed"],
-  ["a returned call", "first@1", "stored and listed"],
+  ["a bound callback", "first@1", "stored"],
+  ["a store and a value", "first@1", "stored"],
+  ["a returned call", "first@1", "stored"],
   ["a flag", "first@1", "listed"],
   ["a store that does not run", "first@1", "listed"],
   ["a status", "status@1", "listed"],
-  ["a published signal", "status@1", "handled"],
+  ["a published signal", "status@1", "listed"],
   ["a step", "work@1", "handled"],
   ["a step after a group", "work@1", "handled"],
   ["a race", "next@1", "listed", "back"],
-  ["a race that stores", "next@1", "stored and listed"],
-  ["a scope that calls a store", "next@1", "stored and listed"],
+  ["a race that stores", "next@1", "stored"],
+  ["a scope that calls a store", "next@1", "stored"],
   ["a scope", "next@1", "listed", "back"],
   ["a scope that stores", "next@1", "stored"],
 ];
 
 /** The total and the signal of the later wait, and the number of listed signals. */
-const outcomeOf = (fate) => [[fate.includes("stored") ? 5 : 0, fate === "back" ? 5 : 6], +fate.includes("listed")];
+const outcomeOf = (fate) => [[fate === "stored" ? 5 : 0, fate === "back" ? 5 : 6], +(fate === "listed")];
 
 for (const [mode, options] of Object.entries(WORKERS)) {
   for (const [name, last, asLoser, unawaited = asLoser] of CASES) {
@@ -200,7 +197,7 @@ for (const [mode, options] of Object.entries(WORKERS)) {
         await Promise.race(loses ? [fetch(), ctx.now()] : [void fetch()]);
         return await ctx.waitForSignal("hold", close);
       };
-      assert.deepEqual(await play(t, options, code, "hold? job job job first@3 close"), [1, returnsBatch ? 3 : 0]);
+      assert.deepEqual(await play(t, options, code, "hold? job job job first@3 close"), [1, 3]);
     });
   }
 

@@ -185,8 +185,11 @@ for (const signals of ["a5 g7", "g5 a7", "a5 g1", "g5 a1", "a1 g7", "a5 a1"]) {
   }
 }
 
-for (const isAlarming of [(beats) => beats.length === 0, (beats) => beats.length > 3]) {
-  test(`a signal that the code has counted is neither repeated nor listed: ${isAlarming}`, LIMIT, async (t) => {
+for (const [isAlarming, items] of [
+  [(beats) => beats.length === 0, 0],
+  [(beats) => beats.length > 3, 3],
+]) {
+  test(`counted signals are not repeated, and are listed if none of them matters: ${isAlarming}`, LIMIT, async (t) => {
     const code = async (ctx, bank) => {
       const beats = [];
       void on(ctx, add, (beat) => beats.push(beat));
@@ -197,7 +200,7 @@ for (const isAlarming of [(beats) => beats.length === 0, (beats) => beats.length
       return ctx.continueAsNew(null);
     };
     const { result, execution } = await resume(t, code, "main.close@1", [ADD, ADD, ADD, CLOSE]);
-    assert.deepEqual([result, await listed(execution)], [[], []]);
+    assert.deepEqual([result, (await listed(execution)).length], [[], items]);
   });
 }
 

@@ -19,6 +19,8 @@ let isFixed = false;
 const LOSERS = {
   helper: async (work) => await work(),
   nested: async (work) => await LOSERS.helper(work),
+  forwarding: async (work) => LOSERS.helper(work),
+  mapped: (work) => Promise.all([1, 2].map(async () => LOSERS.helper(work))),
   callback: (work, ctx) => ctx.now().then(work),
   executor: (work) => new Promise((resolve) => void LOSERS.helper(work).then(resolve)),
   group: async (work) => await Promise.all([work(), ...[1, 2].map(() => LOSERS.nested(work).catch(() => {}))]),

@@ -146,7 +146,7 @@ const BACKGROUNDS = {
       await ctx.waitForSignal("start", flag);
       for (;;) await work(ctx, await ctx.waitForSignal("next", unsent));
     },
-    [],
+    ["start@1"],
   ],
   "a loop that is paused": [
     async (ctx, state = {}) => {
@@ -157,7 +157,7 @@ const BACKGROUNDS = {
         state.pause = null;
       }
     },
-    [],
+    ["pause@1"],
   ],
   "a loop that is paused for the second time": [
     async (ctx) => {
@@ -194,7 +194,7 @@ const BACKGROUNDS = {
   ],
   "a handler that has given up an approval": [
     (ctx) => on(ctx, job, () => Promise.race([ctx.waitForSignal("approval", unsent), ctx.now()])),
-    [],
+    ["job@1", "job@2"],
   ],
   "a listener at its wait": [(ctx) => on(ctx, job, (item) => work(ctx, item)), []],
   "a listener at another wait": [
@@ -224,7 +224,7 @@ const BACKGROUNDS = {
   ],
   "a handler that has given up a condition": [
     (ctx) => on(ctx, job, () => Promise.race([(async () => await never())(), ctx.now()])),
-    [],
+    ["job@1", "job@2"],
   ],
   "a cancelled handler": [
     (ctx) => {
@@ -239,7 +239,7 @@ const BACKGROUNDS = {
 for (const [mode, options] of Object.entries(WORKERS)) {
   for (const [title, [background, expected]] of Object.entries(BACKGROUNDS)) {
     const end = mode === "live" ? "return" : "continueAsNew";
-    test(`${end} lists only unfinished handling: ${title}, ${mode}`, LIMIT, async (t) => {
+    test(`${end} lists unfinished handling and unused signals: ${title}, ${mode}`, LIMIT, async (t) => {
       const code = async (_, ctx) => {
         if (ctx.run > 1) return;
         void background(ctx)?.catch(() => {});
@@ -422,7 +422,10 @@ for (const [mode, options] of Object.entries(WORKERS)) {
 }
 
 const nextJob = (ctx) => ctx.waitForSignal("job", job);
-/** Each helper, the signal that the next wait gets, and the number of listed signals. */
+/**
+ * Each helper, the signal that the next wait gets, and the number of listed signals. A last entry is that
+ * number at the end of the function, where no later code can read `seen`.
+ */
 const UNREAD_HELPERS = [
   ["then", (ctx) => nextJob(ctx).then((value) => ({ value })), 1, 0],
   ["tagged", async (ctx) => ["job", await ctx.waitForSignal("job", job)], 1, 0],
@@ -431,13 +434,15 @@ const UNREAD_HELPERS = [
   ["raced in a helper", async (ctx) => await ctx.race("next", { job: () => nextJob(ctx) }), 1, 0],
   ["stamped", async (ctx) => [await ctx.waitForSignal("job", job), await ctx.now()], 2, 1],
   ["in doubt", (ctx, seen) => nextJob(ctx).then((value) => [seen.includes(value)]), 2, 1],
-  ["pushed", (ctx, seen) => nextJob(ctx).then((value) => seen.push(value)), 2, 0],
-  ["assigned", (ctx, seen) => nextJob(ctx).then((value) => (seen[0] = value)), 2, 0],
-  ["discarded", async (ctx) => void (await ctx.waitForSignal("job", job)), 2, 0],
+  ["pushed", (ctx, seen) => nextJob(ctx).then((value) => seen.push(value)), 2, 0, 1],
+  ["assigned", (ctx, seen) => nextJob(ctx).then((value) => (seen[0] = value)), 2, 0, 1],
+  ["discarded", async (ctx) => void (await ctx.waitForSignal("job", job)), 1, 0],
 ];
 
 for (const [mode, options] of Object.entries(WORKERS)) {
-  for (const [[name, helper, ...expected], end] of UNREAD_HELPERS.flatMap((it) => [0, 1].map((end) => [it, end]))) {
+  for (const [[name, helper, later, inScope, atEnd = inScope], end] of UNREAD_HELPERS.flatMap((it) =>
+    [0, 1].map((end) => [it, end]),
+  )) {
     const title = `${name}, ${end ? "continueAsNew" : "return"}, ${mode}`;
     test(`the signal of a helper whose result is unread goes back or is listed: ${title}`, LIMIT, async (t) => {
       const code = async (_, ctx) => {
@@ -454,7 +459,7 @@ for (const [mode, options] of Object.entries(WORKERS)) {
         return await ctx.waitForSignal("later", job);
       };
       const { result, listed } = await play(t, options, code, "job=1 job=2 close");
-      assert.deepEqual([result, listed.length], expected);
+      assert.deepEqual([result, listed.length], [later, end ? atEnd : inScope]);
     });
   }
 }

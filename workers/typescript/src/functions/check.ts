@@ -9,7 +9,7 @@ import { nameOf, specOf } from "./journal.js";
 import { ACTIVATION_SUFFIX } from "./protocol.js";
 import { Replay } from "./replay.js";
 import { EFFECTS, splitJournal } from "./finished-blocks.js";
-import { runTurn } from "./scheduler.js";
+import { takeTurn } from "./scheduler.js";
 
 const OPTIONS = { logger: { info() {}, warn() {} }, parkAfterMs: Infinity };
 
@@ -68,7 +68,7 @@ async function judge(
   const replay = new Replay(definition, invocation, records, OPTIONS);
   let seq = records.reduce((last, record) => Math.max(last, record.seq), 0);
   while (replay.hasTurn) {
-    await new Promise<void>((resolve) => runTurn(replay, resolve));
+    await takeTurn(replay);
     for (const { step = "" } of replay.entries.splice(0)) {
       if (replay.open.get(step)?.isSkipped) replay.receive({ step, seq: ++seq });
     }

@@ -43,8 +43,9 @@ export async function decode(source: Source, schema: Schema<unknown>, value: unk
         paths.map((path) => [path, valueAt(decoded, path)]),
       );
     known?.set(id, json);
-    // The trials of `CarryOver` need it.
-    if (block === replay.root) replay.journal.ownSteps.set(key, { step: key, seq: 0, payload: json });
+    // A `SignalTrial` needs it.
+    if (!block.parent || replay.transcript.isComplete)
+      replay.journal.ownSteps.set(key, { step: key, seq: 0, payload: json });
     replay.outbox.push(block, { action: "add", step: key, spec: '{"kind":"value"}', payload: json });
   }
   return (parse(json) as [Path, unknown][]).reduce((whole, [path, part]) => withValueAt(whole, path, part), decoded);

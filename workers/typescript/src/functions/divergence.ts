@@ -1,7 +1,8 @@
 // Describes how the code differs from the journal.
-import { differingField, specOf } from "./journal.js";
+import { BLOCKS, differingField, specOf } from "./journal.js";
 import { parentOf, type StepRecord } from "./protocol.js";
-import type { RecordedEffect } from "./finished-blocks.js";
+import { EFFECTS, type RecordedEffect, UnverifiedEffects } from "./finished-blocks.js";
+import type { Replay } from "./replay.js";
 import { sourceLine } from "./source-line.js";
 import { matchesWithoutNulls, type Spec } from "./spec.js";
 import type { Step } from "./step.js";
@@ -15,7 +16,7 @@ const CAUSES =
   "`orbit-functions check` looks for that call.";
 
 /** The difference between a step that the code is requesting and its record, if there is one. */
-export function mismatch(key: string, spec: Spec, recorded: Spec): string | undefined {
+function mismatch(key: string, spec: Spec, recorded: Spec): string | undefined {
   const field = differingField(spec, recorded);
   if (!field) return undefined;
   const show = (of: Spec): string | undefined =>
@@ -87,7 +88,28 @@ export function lostSignal(wait: Step, retired: string): string {
 }
 
 /** Published values and attributes have no effect, and a property that is null says no more than an absent one. */
-export function isHarmlessChange({ kind }: Spec, input: string | undefined, recorded: Spec): boolean {
+function isHarmlessChange({ kind }: Spec, input: string | undefined, recorded: Spec): boolean {
   if (kind === "publish" || kind === "attributes") return true;
   return !!input?.includes("null") && matchesWithoutNulls(input, recorded.digest);
+}
+
+/** Reports a step that differs from its record. Its spec takes over the parts in which it may differ. */
+export function compareWithRecord(
+  replay: Replay,
+  step: Step,
+  recorded: Spec,
+  { input, isFormer }: { input?: string; isFormer: boolean },
+): void {
+  const { key, spec, name } = step;
+  spec.source = recorded.source;
+  if (BLOCKS.includes(spec.kind)) spec.excerpt = recorded.excerpt;
+  if (spec.digest !== recorded.digest && isHarmlessChange(spec, input, recorded)) spec.digest = recorded.digest;
+  if (step.isSkipped || step.isPast) return;
+  const difference = mismatch(key, isFormer ? { ...spec, digest: recorded.digest } : spec, recorded);
+  if (difference) replay.diverged(difference);
+  else if (isFormer && EFFECTS.includes(recorded.kind) && spec.digest !== recorded.digest) {
+    // The recorded call may now be elsewhere.
+    replay.unverified ??= new UnverifiedEffects([], new Set());
+    replay.unverified.add({ key, spec: recorded, isInRetiredBlock: false, change: "input or target", newName: name });
+  }
 }

@@ -14,9 +14,9 @@ import { resumedOrigin, runningStrand, type Strand } from "./promise-graph.js";
 import { iterationOf, type StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import type { Step } from "./step.js";
+import { SLEEPS } from "./transcript.js";
 import type { Suspension } from "./unhandled-signals.js";
 
-const SLEEPS = ["sleep", "sleep_until"];
 // Beyond one of these, the code after a signal counts as an endless poll, which would hold the end for ever.
 const MAX_STEPS = 1_000;
 const MAX_REPEATED_SLEEPS = 20;
@@ -45,6 +45,8 @@ export class Handling {
   next?: Handling;
   /** Its signal comes last. Before it are those that the same code has received since it last came back to a wait. */
   receipts: Receipt[] = [];
+  /** Its signal has led to a step with an effect. */
+  hasEffect = false;
   #excess = 0;
   #steps = 0;
   readonly #sleeps = new Map<string, number>();
@@ -161,7 +163,8 @@ export class Listeners {
   }
 
   /** Takes the records inside finished blocks. */
-  noteWaits(records: readonly StepRecord[]): void {
+  noteFinishedBlocks(records: readonly StepRecord[]): void {
+    this.replay.pending.noteRecords(records);
     for (const record of records) {
       const { step, seq, error } = record;
       const spec = specOf(record);
@@ -290,9 +293,12 @@ export class Listeners {
     const store = scope.getStore() ?? {};
     const cause = this.origin().cause?.handling;
     this.#endings.set(block, { finish: () => scope.run(store, finish), turn: this.replay.turn, cause });
-    this.replay.looseEnds.onReturn(block);
+    const { transcript, looseEnds, options, pending, turn } = this.replay;
+    if (options.signalTrial?.block === block.key) options.signalTrial.finish = () => scope.run(store, finish);
+    transcript.onEnd(block);
+    looseEnds.onReturn(block);
     // A listener may still act in this turn, for example because the end has released a lock.
-    if (!this.#listened.has(block)) this.#endIfIdle(block, this.replay.turn - 1);
+    if (!this.#listened.has(block) && !pending.existIn(block)) this.#endIfIdle(block, turn - 1);
   }
 
   /** The keys of the waits whose signals have led to the end of the block. */
@@ -332,6 +338,7 @@ export class Listeners {
   #endIfIdle(block: Step, lastTurn: number): void {
     const { replay } = this;
     const ending = this.#endings.get(block)!;
+    if (replay.options.signalTrial?.block === block.key) return;
     if (block.block && !replay.failure) {
       const open = [...block.block.open];
       if (open.length > 0 && (this.#isBehind(block) || open.some((step) => this.isBusy(step, block)))) return;

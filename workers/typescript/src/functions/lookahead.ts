@@ -8,7 +8,7 @@ import { isOwnStep } from "./journal.js";
 import type { Entry, StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import { applicationFrames } from "./source-line.js";
-import { closingBracket, readSource, withoutLiterals } from "./source-text.js";
+import { closingBracket, readSource, withoutLiterals } from "./source-syntax.js";
 import type { Step } from "./step.js";
 
 /** Bound the copy of the journal, and the work of one activation. */

@@ -10,7 +10,6 @@ import type { Strand } from "./promise-graph.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import type { Step } from "./step.js";
-import { UnreadHelpers } from "./unread-helpers.js";
 
 /** The helper that waits for the step, if it has lost a race. */
 function helperOf(step: Step): Strand | undefined {
@@ -18,7 +17,7 @@ function helperOf(step: Step): Strand | undefined {
   return top?.loss && top;
 }
 
-export function dependentsOf({ strand, group, listeners }: Step): Strand[] {
+function dependentsOf({ strand, group, listeners }: Step): Strand[] {
   return (listeners === 1 && (group ?? strand)?.dependents()) || [];
 }
 
@@ -35,7 +34,7 @@ export function isAbandoned(step: Step): boolean {
 }
 
 /** True if the helper of the step has lost a race, is done with its result, and is not awaited again. */
-export function hasEndedUnread(step: Step): boolean {
+function hasEndedUnread(step: Step): boolean {
   const helper = helperOf(step);
   return !!helper?.isAbandoned && (helper.loss!.isSettled || !!pendingGroupOf(step));
 }
@@ -67,14 +66,10 @@ export class Losers {
   #finished: Step[] = [];
   /** For some of those, the group inside a helper that has counted the signal. */
   readonly #stalled = new WeakMap<Step, Strand>();
-  readonly #helpers: UnreadHelpers;
 
-  constructor(private readonly replay: Replay) {
-    this.#helpers = new UnreadHelpers(replay);
-  }
+  constructor(private readonly replay: Replay) {}
 
-  onRequest(step: Step): void {
-    this.#helpers.onRequest(step);
+  onRequest(): void {
     // The signal has led to a step.
     while (this.#taken.at(-1)?.turn === this.replay.turn) this.#taken.pop();
   }
@@ -82,7 +77,6 @@ export class Losers {
   /** Takes a result that is due. True if it only says that the wait was replaced. */
   intercepts(step: Step, result: StepRecord): boolean {
     const { error, isRevocable } = result;
-    this.#helpers.onDelivery(step, result);
     if (step.spec.kind !== "await" || step.isCancelled) return false;
     if (isRevocable && step.isLoser && isInRace(step)) this.#unread.push(step);
     const isKept = !error && !isRevocable && isInStoringBranch(step);
@@ -143,8 +137,13 @@ export class Losers {
         return isSame && it.turn > turn && it.listeners > 0 && !isInLoser(it);
       });
     this.#stored = this.#stored.filter((it) => it.result?.isRevocable && holdsSignal(it) && hasEndedUnread(it));
-    const index = this.#stored.findIndex((wait) => hasRival(wait) && mayStoreSignal(wait));
+    const index = this.#stored.findIndex((wait) => hasRival(wait) && mayStore(wait));
     return index < 0 ? undefined : this.#stored.splice(index, 1)[0];
+  }
+
+  /** Leaves these waits to `PendingSignals`, which settles them when their block returns. */
+  forget(waits: Set<Step>): void {
+    this.#taken = this.#taken.filter(({ wait }) => !waits.has(wait));
   }
 
   /** Call it before the entry that ends the block. */
@@ -156,11 +155,8 @@ export class Losers {
 
   /** Lists the unused signals that cannot go back. The node itself does that for a block that is stopped or fails. */
   onReturn(block: Step): void {
-    this.#helpers.onReturn(block);
-    const unused = [...this.#kept.filter(isAbandoned), ...this.#taken.map(({ wait }) => wait).filter(isUnused)];
-    for (const wait of unused) {
-      if (wait.parent === block && !wait.result?.isRevocable) this.replay.unhandled.list(block, wait.key);
-    }
+    for (const wait of this.#kept)
+      if (wait.parent === block && isAbandoned(wait)) this.replay.unhandled.list(block, wait.key);
   }
 
   #onSignal(wait: Step): void {
@@ -200,7 +196,7 @@ export class Losers {
 
 /** True if the helper has only computed its result from the signal, and nothing reads that. */
 function isUnused(wait: Step): boolean {
-  return holdsSignal(wait) && hasEndedUnread(wait) && !mayStoreSignal(wait);
+  return holdsSignal(wait) && hasEndedUnread(wait) && !mayStore(wait);
 }
 
 function mayGoBack(wait: Step): boolean {
@@ -214,13 +210,4 @@ function isGathered(wait: Step): boolean {
 function holdsSignal(wait: Step): boolean {
   const { parent, result } = wait;
   return !!parent!.block && !!result && (!!result.isRevocable || (!result.error && isInStoringBranch(wait)));
-}
-
-const mayStoreSignal = (wait: Step): boolean => mayStore(wait, receiversOf(wait));
-
-/** The dependents that have received the result of the step. Those after a pending group have not. */
-export function receiversOf(step: Step): Strand[] {
-  const dependents = dependentsOf(step);
-  const end = dependents.indexOf(pendingGroupOf(step)!);
-  return end < 0 ? dependents : dependents.slice(0, end + 1);
 }

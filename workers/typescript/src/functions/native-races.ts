@@ -1,6 +1,6 @@
 // Finds the losers of `Promise.race` and `Promise.any`, and the promises that a rejected `Promise.all` leaves behind.
 import { scope } from "../scope.js";
-import { workOf } from "./beneficiaries.js";
+import { Work, workOf } from "./beneficiaries.js";
 import { BLOCKS } from "./journal.js";
 import { calledBy, runningStrand, strandOf } from "./promise-graph.js";
 import type { Replay } from "./replay.js";
@@ -34,7 +34,9 @@ export function trackNativeRaces(): void {
       const promises = members.filter((member) => member instanceof Promise);
       const uses = new Map(promises.map((promise) => [promise, strandOf(promise).uses]));
       const result: unknown = calledBy(runningStrand(), () => Reflect.apply(target, self, [members]));
-      calledBy(undefined, () => track(code.replay, members, decisive, uses));
+      const sources = new Set<Work>();
+      if (result instanceof Promise) workOf(result).sources = sources;
+      calledBy(undefined, () => track(code.replay, members, decisive, uses, sources));
       if (result instanceof Promise) group(result, members, uses);
       return result;
     };
@@ -48,11 +50,15 @@ function group(promise: object, members: unknown[], uses: Map<object, number>): 
   for (const member of members) {
     const step = StepHandle.stepOf(member);
     if (step) step.group = result;
-    (member instanceof Promise ? workOf(member) : step?.work)?.users.push(workOf(promise));
+    workOfMember(member)?.users.push(workOf(promise));
     if (!(member instanceof Promise)) continue;
     const strand = strandOf(member);
     strand.root.group = { result, isOnlyUse: () => strand.uses <= uses.get(member)! };
   }
+}
+
+function workOfMember(member: unknown): Work | undefined {
+  return member instanceof Promise ? workOf(member) : StepHandle.stepOf(member)?.work;
 }
 
 function isOtherThenable(member: unknown): boolean {
@@ -61,9 +67,15 @@ function isOtherThenable(member: unknown): boolean {
 
 /**
  * It observes the members, because a callback on the result would hide an unhandled rejection. `uses` has those of each
- * promise before the race, and then those that the race has added.
+ * promise before the race, and then those that the race has added. `sources` gets the members that decide the result.
  */
-function track(replay: Replay, members: unknown[], decisive: Outcome[], uses: Map<object, number>): void {
+function track(
+  replay: Replay,
+  members: unknown[],
+  decisive: Outcome[],
+  uses: Map<object, number>,
+  sources: Set<Work>,
+): void {
   const pending = new Set(members);
   // The outcome of another thenable is unknown here, so the apparent loser may have won.
   const isExact = !members.some(isOtherThenable);
@@ -75,8 +87,10 @@ function track(replay: Replay, members: unknown[], decisive: Outcome[], uses: Ma
       const { loss } = strandOf(member).root;
       if (loss) loss.isSettled = true;
     }
-    if (isDecided || !decisive.includes(outcome)) return;
+    if (isDecided || (!decisive.includes(outcome) && pending.size > 0)) return;
     isDecided = true;
+    for (const source of decisive.includes(outcome) ? [member] : members)
+      sources.add(workOfMember(source) ?? new Work());
     for (const loser of pending) {
       const step = StepHandle.stepOf(loser);
       replay.losers.exist ||= !step || BLOCKS.includes(step.spec.kind);
@@ -107,6 +121,5 @@ function track(replay: Replay, members: unknown[], decisive: Outcome[], uses: Ma
 function abandon(promise: Promise<unknown>, usesOfRace: number): void {
   const member = strandOf(promise);
   member.uses -= usesOfRace;
-  member.outcome = promise;
   member.root.loss = { member, isSettled: false, work: workOf(promise) };
 }

@@ -69,7 +69,8 @@ export class OpenSteps {
   }
 
   enter(step: Step): void {
-    step.block = { open: new Set(), counts: new Map(), ignored: new Set(), suspensions: new Set() };
+    step.block = { open: new Set(), counts: new Map(), ignored: new Set(), suspensions: new Set(), signals: new Set() };
+    step.isEntered = true;
     this.late.delete(step);
     if (step.parent) this.#entered++;
   }

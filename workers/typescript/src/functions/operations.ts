@@ -17,6 +17,7 @@ import { nameOf as stepNameOf, specOf } from "./journal.js";
 import { stepId } from "./names.js";
 import { opaque } from "./opaque-references.js";
 import { calledBy } from "./promise-graph.js";
+import { iterationOf } from "./protocol.js";
 import { type Branches, enterRace, raceResult } from "./race.js";
 import type { Replay } from "./replay.js";
 import { HAS_ATTEMPTS, runAttempts, scopePolicy, splitRetry, withFinalErrors } from "./retries.js";
@@ -70,7 +71,7 @@ export class Operations implements FunctionContext {
       checkBody(body);
       const handler = withFinalErrors(body as Handler<unknown, unknown>, classes, this.#replay.options);
       const input = this.#replay.payload("input", value, Infinity);
-      return { ...this.#inline(handler, input, options), convert: this.#decoder(output) };
+      return { ...this.#inline(handler, input, options), bodies: [body], convert: this.#decoder(output) };
     });
   }
 
@@ -146,7 +147,8 @@ export class Operations implements FunctionContext {
           step.spec.excerpt === HAS_ATTEMPTS ? () => runAttempts(this, body, policy) : body,
           body,
         );
-      return { spec: { kind: "scope", excerpt: retry && HAS_ATTEMPTS }, enter, convert: this.#decoder(output) };
+      const spec = { kind: "scope", excerpt: retry && HAS_ATTEMPTS };
+      return { spec, enter, bodies: [body], convert: this.#decoder(output) };
     });
   }
 
@@ -161,7 +163,12 @@ export class Operations implements FunctionContext {
       }
       if (branches.size === 0) throw new TypeError("a race needs at least one branch");
       const enter = (race: Step): void => enterRace(replay, race, branches);
-      return { spec: { kind: "race" }, enter, convert: raceResult(replay, parent, branches) };
+      return {
+        spec: { kind: "race" },
+        enter,
+        bodies: Object.values(bodies),
+        convert: raceResult(replay, parent, branches),
+      };
     });
   }
 
@@ -172,10 +179,10 @@ export class Operations implements FunctionContext {
       const json = replay.payload("state", state, Infinity);
       const enter = (step: Step): void => {
         replay.open.enter(step);
-        this.#iterate(step, replay.nextIteration(step, 0), parse(json), body);
+        this.#iterate(step, 0, parse(json), body);
       };
       const convert: Convert = (last) => opaque((last as Iteration<unknown>).value);
-      return { spec: { kind: "repeat", digest: digestOf(json) }, enter, convert };
+      return { spec: { kind: "repeat", digest: digestOf(json) }, enter, bodies: [body], convert };
     });
   }
 
@@ -212,14 +219,13 @@ export class Operations implements FunctionContext {
         if (parent !== replay.root) throw new Error("only the function itself can continue as new, not a scope");
         replay.signals.onEnd(parent);
         replay.stored.onReturn(parent);
-        replay.carryOver.listUnread();
         return { ...this.#withInput(spec, input), enter: () => replay.open.leave(parent) };
       });
     if (replay.currentScope() !== replay.root) return add();
     const handle: Handle = new StepHandle();
     replay.unhandled.continuing.push(workOf(StepHandle.promiseOf(handle)), ...[runningWork() ?? []].flat());
     // The input is serialised last, so that it has what the listeners have added to it.
-    if (typeof given !== "function") replay.carryOver.onPlainInput(given, spec.source);
+    if (typeof given !== "function") replay.signalTrials.onPlainInput(given, spec.source);
     replay.listeners.end(replay.root, () => {
       try {
         if (typeof input === "function") input = (input as () => unknown)();
@@ -228,7 +234,7 @@ export class Operations implements FunctionContext {
         return true;
       }
       if (input instanceof Promise) replay.invalid(`the input of continueAsNew at ${spec.source} is a promise`);
-      const isReady = replay.carryOver.isReady(attempt(() => stringify(input)) ?? "");
+      const isReady = replay.signalTrials.mayEnd(replay.root, "continue", input);
       if (isReady) void add();
       return isReady;
     });
@@ -261,7 +267,7 @@ export class Operations implements FunctionContext {
       if (target && parent.parent?.spec.kind === "race") step.call = { target, payload };
       if (step.spec.kind === "await" || (["race", "scope"].includes(step.spec.kind) && replay.hasSignals))
         step.callers = callingFunctions(callingFunctions, WAIT_FRAMES);
-      if (replay.mayEnter(step)) operation.enter?.(step);
+      if (operation.enter && replay.mayEnter(step)) operation.enter(step);
       const cancel = (): void => replay.cancel(step);
       return calledBy(undefined, () => new StepHandle(step, operation.convert, cancel));
     } catch (error) {
@@ -317,12 +323,13 @@ export class Operations implements FunctionContext {
     return { spec: { ...spec, digest: digestOf(payload) }, payload };
   }
 
-  #iterate(repeat: Step, number: number, state: unknown, body: RepeatBody): void {
+  #iterate(repeat: Step, previous: number, state: unknown, body: RepeatBody): void {
     const replay = this.#replay;
-    const step = replay.requestIteration(repeat, number);
+    const step = replay.requestIteration(repeat, previous);
+    const number = iterationOf(step.key);
     step.onResult = ({ payload = "", error }) => {
       const result = error ? undefined : (parse(payload) as Iteration<unknown>);
-      if (result?.done === false) this.#iterate(repeat, replay.nextIteration(repeat, number), result.value, body);
+      if (result?.done === false) this.#iterate(repeat, number, result.value, body);
       else replay.open.leave(repeat);
     };
     if (!replay.mayEnter(step)) return;

@@ -3,8 +3,8 @@
 // A block shows its own text. The text of a helper that gets the context is known only while it requests a step,
 // because it is then on the stack. Until that has happened, the helper counts as a change.
 import { callingHelpers } from "./source-line.js";
-import { changesOuterState, contextHelpers, functionAt, helperMayChangeOuterState } from "./source-text.js";
-import { mayChangeOuterState, withoutLiterals } from "./source-text.js";
+import { functionAt, withoutLiterals } from "./source-syntax.js";
+import { changesOuterState, contextHelpers, helperMayChangeOuterState, mayChangeOuterState } from "./source-text.js";
 import type { Step } from "./step.js";
 
 export class OuterState {

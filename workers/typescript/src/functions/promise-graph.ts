@@ -27,9 +27,6 @@ export class Strand {
   isWrapper = false;
   /** It has settled during a turn. */
   isSettled = false;
-  /** If this is set, `outcome` has the promise once that is resolved. A loser has it at once. */
-  keepsOutcome = false;
-  outcome?: Promise<unknown>;
   /** For the result of a step's `then`: the callback. */
   callback?: unknown;
   /** It runs the body of a block. */
@@ -122,7 +119,6 @@ const hooks = {
   settled(promise: Promise<unknown>): void {
     const strand = strands.get(promise);
     if (strand) strand.isSettled = true;
-    if (strand?.keepsOutcome) strand.outcome = promise;
     // An `await` of a plain value derives a promise that settles without a job.
     observer?.onResume(promise);
     if (begun && begun === strand) begun = begun.caller;
@@ -131,7 +127,7 @@ const hooks = {
 
 /** A function without signals has no observer, and needs no strands. */
 export function followPromises(next?: Observer): void {
-  followWork();
+  followWork({ withReaders: !!next });
   observer = next;
   if (next) stopHooks ??= promiseHooks.createHook(hooks) as () => void;
 }

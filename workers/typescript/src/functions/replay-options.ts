@@ -3,6 +3,7 @@ import type { Logger } from "../options.js";
 import type { BlockTrial } from "./block-trial.js";
 import type { Reentry } from "./reentry.js";
 import type { Step } from "./step.js";
+import type { SignalTrial } from "./transcript.js";
 
 export interface ReplayOptions {
   logger: Logger;
@@ -26,4 +27,6 @@ export interface ReplayOptions {
   reentry?: Reentry;
   /** The trial of finished blocks that this replay belongs to. */
   blockTrial?: BlockTrial;
+  /** The trial with other signals that this replay belongs to. */
+  signalTrial?: SignalTrial;
 }

@@ -3,20 +3,20 @@
 // A turn starts the code or delivers one result, and lasts until the code blocks. Results are delivered in history
 // order, both live and in a replay. Entries are withheld until the code has requested every recorded step.
 import { messageOf } from "../errors.js";
-import { parse, stringify } from "../json.js";
+import { parse } from "../json.js";
 import type { Logger } from "../options.js";
 import type { FailureReport } from "../outcome.js";
 import { scope } from "../scope.js";
 import { checkInput, report } from "../task.js";
 import { declaredFailure, describe } from "../thrown.js";
+import { workOf } from "./beneficiaries.js";
 import { failEntry, returnEntry } from "./block-end.js";
 import { BlockTrial } from "./block-trial.js";
-import { CarryOver } from "./carry-over.js";
 import type { IdentityOptions } from "./context.js";
 import { decode } from "./decoding.js";
 import type { FunctionDefinition } from "./definition.js";
-import { isHarmlessChange, mismatch, omittedEffect, passedStep } from "./divergence.js";
-import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, UnverifiedEffects } from "./finished-blocks.js";
+import { compareWithRecord, omittedEffect, passedStep } from "./divergence.js";
+import { blocksWithoutWaits, EFFECTS, namePath, splitJournal, type UnverifiedEffects } from "./finished-blocks.js";
 import { InsertedSteps, isPrompt } from "./inserted-steps.js";
 import { BLOCKS, Journal, specOf } from "./journal.js";
 import { Listeners } from "./listeners.js";
@@ -29,16 +29,19 @@ import { createContext } from "./current.js";
 import { Outbox, SKIPPED } from "./outbox.js";
 import { OuterState } from "./outer-state.js";
 import { Overlaps, retiredOverlap } from "./overlaps.js";
+import { PendingSignals } from "./pending-signals.js";
 import { asMain, calledBy, followPromises, stopFollowingPromises } from "./promise-graph.js";
 import type { Entry, Invocation, StepRecord } from "./protocol.js";
 import { mayHideOuterWrites, Reentry } from "./reentry.js";
 import { followRejectionListeners } from "./rejections.js";
 import type { ReplayOptions } from "./replay-options.js";
 import { ResultQueue } from "./result-queue.js";
+import { SignalTrials } from "./signal-trials.js";
 import { cachedSourceLine, sourceLine } from "./source-line.js";
-import { type Spec, UNSAMPLED, withinLimit } from "./spec.js";
+import { serialise, UNSAMPLED, withinLimit } from "./spec.js";
 import { Step, type StepRequest } from "./step.js";
 import { StoredSignals } from "./stored-signals.js";
+import { Transcript } from "./transcript.js";
 import { maxRounds, Trials } from "./trials.js";
 import { UnhandledSignals } from "./unhandled-signals.js";
 import { UnusedSignals } from "./unused-signals.js";
@@ -61,7 +64,9 @@ export class Replay {
   readonly listeners = new Listeners(this);
   readonly losers = new Losers(this);
   readonly inserted = new InsertedSteps(this);
-  readonly carryOver: CarryOver;
+  readonly pending = new PendingSignals(this);
+  readonly signalTrials: SignalTrials;
+  readonly transcript: Transcript;
   readonly journal: Journal;
   readonly root: Step;
   readonly hasSignals: boolean;
@@ -110,8 +115,9 @@ export class Replay {
     const createTrial = (all: readonly StepRecord[], fields: Partial<ReplayOptions> = {}): Replay =>
       new Replay(definition, invocation, all, { ...options, ...fields, isTrial: true });
     this.hasSignals = !!definition.uses?.some((used) => "kind" in used && used.kind === "signal");
-    if (this.hasSignals) this.listeners.noteWaits(inner);
-    this.carryOver = new CarryOver(this, this.hasSignals && !options.isTrial ? createTrial : undefined);
+    if (this.hasSignals) this.listeners.noteFinishedBlocks(inner);
+    this.transcript = new Transcript(this);
+    this.signalTrials = new SignalTrials(this, (fields) => createTrial([], fields));
     if (options.isTrial) return;
     const isSampled = !!options.isSampled;
     if (!isSampled) {
@@ -143,7 +149,7 @@ export class Replay {
 
   get hasTurn(): boolean {
     if (this.needsFullJournal || this.needsRestart || this.failure) return false;
-    if (this.lookahead?.current ?? this.carryOver.trial) return true;
+    if (this.lookahead?.current ?? this.signalTrials.current) return true;
     if (this.hasEnded) return false;
     return this.turn === 0 || !!this.#trials?.current || !!this.#results.due(this.inserted.awaited());
   }
@@ -153,7 +159,7 @@ export class Replay {
     if (this.#pendingTrial) return this.#pendingTrial.beginTurn();
     if (this.#trials?.current) return this.#trials.current.replay.beginTurn();
     if (this.lookahead?.current) return this.lookahead.beginTurn();
-    if (this.carryOver.trial) return this.carryOver.trial.beginTurn();
+    if (this.signalTrials.current) return this.signalTrials.current.replay.beginTurn();
     followRejectionListeners();
     followPromises(this.hasSignals ? this.unhandled : undefined);
     this.#inTurn = true;
@@ -177,14 +183,16 @@ export class Replay {
     this.looseEnds.onDelivery(step, result);
     this.#overlaps.onDelivery(step, result);
     this.listeners.onDelivery(step, result);
-    this.carryOver.onDelivery(step, result);
+    this.transcript.onDelivery(step, result);
+    this.pending.onDelivery(step, result);
+    this.signalTrials.onDelivery(step);
     if (!this.losers.intercepts(step, result)) step.onResult?.(result);
   }
 
   endTurn(): void {
     stopFollowingPromises();
-    if (!this.#inTurn && this.carryOver.trial) this.#inTurn = this.carryOver.endTurn();
-    if (this.#inTurn && !this.carryOver.trial) {
+    if (!this.#inTurn && this.signalTrials.current) this.#inTurn = this.signalTrials.endTurn();
+    if (this.#inTurn && !this.signalTrials.current) {
       this.losers.resumeAwaited();
       this.listeners.review();
     }
@@ -204,7 +212,7 @@ export class Replay {
     if (overlap) this.diverged(overlap);
     const isLive = (): boolean => !(this.failure || this.hasTurn || this.needsRestart);
     if (this.journal.isReplayed && !this.options.isTrial) {
-      for (let wait; isLive() && (wait = this.losers.takeOverlooked());) this.carryOver.giveBackIfIdle(wait);
+      for (let wait; isLive() && (wait = this.losers.takeOverlooked());) this.signalTrials.giveBackIfIdle(wait);
     }
     if (!isLive()) return;
     if (!this.journal.isReplayed) this.outbox.releaseLateSteps(this.#trials);
@@ -255,16 +263,17 @@ export class Replay {
   /** Matches a step with its record, or adds it. */
   request(parent: Step, name: string, request: StepRequest, options: IdentityOptions = {}): Step {
     const { key, isFormer } = this.journal.identify(parent, name, options);
-    const { spec, payload, inline } = request;
-    const step = Object.assign(new Step(key, spec, parent), { was: options.was, name, inline });
+    const { spec, payload, inline, bodies = [] } = request;
+    const step = Object.assign(new Step(key, spec, parent), { was: options.was, name, inline, bodies });
     const record = this.journal.take(key);
     const recorded = record && specOf(record);
+    this.transcript.onRequest(step);
     this.outerState.onRequest(parent);
     this.stored.onRequest(step, { isRecorded: !!recorded });
     if (recorded) {
       step.isSkipped = recorded.digest === SKIPPED && options.late !== undefined;
       step.keepsSignal = recorded.kind === "await" && !recorded.returns_signal;
-      this.#compare(step, recorded, { input: inline?.input ?? payload, isFormer });
+      compareWithRecord(this, step, recorded, { input: inline?.input ?? payload, isFormer });
     } else {
       // A test compares the lines of two runs, so they must not depend on what has run before.
       const mayCache = this.journal.isReplayed && !this.options.sendsInlineInputs;
@@ -288,9 +297,9 @@ export class Replay {
     if (recorded || !this.options.blockTrial) this.inserted.onRequest(step, recorded);
     this.signals.onRequest(step);
     this.looseEnds.onRequest(step);
-    this.losers.onRequest(step);
-    this.carryOver.onRequest(step);
+    this.losers.onRequest();
     this.#track(step, record);
+    this.pending.onRequest(step);
     if (EFFECTS.includes(kind) || (BLOCKS.includes(kind) && !this.mayEnter(step))) {
       for (let block: Step | undefined = parent; block && !block.hasEffects; block = block.parent)
         block.hasEffects = true;
@@ -306,18 +315,21 @@ export class Replay {
     return this.#track(step, record);
   }
 
-  /** The engine adds iterations by itself. */
-  requestIteration(repeat: Step, number: number): Step {
-    const step = new Step(`${repeat.key}#${number}`, repeat.spec, repeat);
+  /** The iteration after `previous`, which is 0 at first. The engine adds iterations by itself. */
+  requestIteration(repeat: Step, previous: number): Step {
+    const { key, spec } = repeat;
+    const known = (this.options.signalTrial?.original ?? this.#reentry)?.nextIteration(key, previous);
+    const step = new Step(
+      `${key}#${known ?? (previous ? previous + 1 : this.journal.firstIteration(key))}`,
+      spec,
+      repeat,
+    );
+    this.transcript.onIteration(step, previous);
     return this.#track(step, this.journal.take(step.key));
   }
 
-  /** The iteration after `previous`, which is 0 at first. */
-  nextIteration({ key }: Step, previous: number): number {
-    return this.#reentry?.nextIteration(key, previous) ?? (previous ? previous + 1 : this.journal.firstIteration(key));
-  }
-
   mayEnter(step: Step): boolean {
+    if (this.options.signalTrial) return this.options.signalTrial.original.enters(step.key);
     return !!this.#reentry?.enters(step.key) || !(step.hasResult || step.isSkipped || step.isPast);
   }
 
@@ -333,7 +345,9 @@ export class Replay {
     };
     scope.run({ code: { replay: this, step }, onUncaught }, () => {
       calledBy(undefined, () => {
-        asMain(body).then(
+        const main = asMain(body);
+        step.main = workOf(main);
+        main.then(
           (value) => this.#return(step, value),
           (error) => this.#end(step, () => failEntry(this, step, error)),
         );
@@ -346,6 +360,7 @@ export class Replay {
   cancel(step: Step): void {
     if (!this.currentScope()) return;
     step.isAwaited = true;
+    this.transcript.onCancel(step);
     this.stop(step);
   }
 
@@ -367,13 +382,7 @@ export class Replay {
 
   /** Serialises a value that the engine will store. */
   payload(what: string, value: unknown, limit = this.invocation.maxPayloadBytes): string {
-    let json: string;
-    try {
-      json = stringify(value);
-    } catch (cause) {
-      throw new TypeError(`its ${what} is not JSON: ${messageOf(cause)}`, { cause });
-    }
-    return withinLimit(what, json, limit);
+    return withinLimit(what, serialise(what, value), limit);
   }
 
   invalid(errorMessage: string): void {
@@ -415,21 +424,6 @@ export class Replay {
     return definition.handler(input, createContext(this));
   }
 
-  #compare(step: Step, recorded: Spec, { input, isFormer }: { input?: string; isFormer: boolean }): void {
-    const { key, spec, name } = step;
-    spec.source = recorded.source;
-    if (BLOCKS.includes(spec.kind)) spec.excerpt = recorded.excerpt;
-    if (spec.digest !== recorded.digest && isHarmlessChange(spec, input, recorded)) spec.digest = recorded.digest;
-    if (step.isSkipped || step.isPast) return;
-    const difference = mismatch(key, isFormer ? { ...spec, digest: recorded.digest } : spec, recorded);
-    if (difference) this.diverged(difference);
-    else if (isFormer && EFFECTS.includes(recorded.kind) && spec.digest !== recorded.digest) {
-      // The recorded call may now be elsewhere.
-      this.unverified ??= new UnverifiedEffects([], new Set());
-      this.unverified.add({ key, spec: recorded, isInRetiredBlock: false, change: "input or target", newName: name });
-    }
-  }
-
   #track(step: Step, record?: StepRecord): Step {
     step.turn = this.turn;
     this.listeners.onRequest(step);
@@ -469,8 +463,8 @@ export class Replay {
   /** The value is serialised last, so that it has what the listeners have added to it. */
   #return(step: Step, value: unknown): void {
     const end = (): boolean => (this.#end(step, () => returnEntry(this, step, value)), true);
-    if (step.block && !this.failure && this.#inTurn) this.listeners.end(step, end);
-    else end();
+    if (!step.block || this.failure || !this.#inTurn) end();
+    else this.listeners.end(step, () => this.signalTrials.mayEnd(step, "return", value) && end());
   }
 
   #end(step: Step, toEntry: () => Entry | undefined): void {
@@ -479,6 +473,7 @@ export class Replay {
     try {
       const entry = toEntry();
       if (!entry || this.failure) return;
+      this.transcript.onEnd(step, entry);
       this.signals.onEnd(step);
       // A branch fails its race, and so the other branches.
       if (entry.action === "fail") this.signals.onFailure(step.parent?.spec.kind === "race" ? step.parent : step);

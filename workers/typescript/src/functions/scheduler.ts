@@ -32,6 +32,13 @@ export function runTurn(replay: Replay, onBlocked: () => void, onYield?: () => v
   queueMicrotask(() => process.nextTick(end));
 }
 
+/** Runs a turn outside the executor of a promise, which the promise hooks would take for one of the code. */
+export function takeTurn(replay: Replay): Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  runTurn(replay, resolve);
+  return promise;
+}
+
 /** Runs the turns of a worker's functions one at a time, so that the watchdog can name one that never ends. */
 export class Scheduler {
   readonly #due = new Set<Runnable>();

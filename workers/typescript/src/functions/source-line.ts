@@ -5,8 +5,10 @@ import { isBundled } from "../sdk-location.js";
 
 const MAX_CACHED_NAMES = 1_000;
 const MAX_NAME_CHARS = 120;
+const NEAR_FRAMES = 8;
 const FRAMES = 16;
 const DEEP_FRAMES = 32;
+const MAX_FRAMES = 256;
 /** Node.js, `then` and its caller. */
 const HOOK_FRAMES = 3;
 const LIBRARY = /^node:|node_modules/;
@@ -104,6 +106,27 @@ export function callingHelpers(): Caller[] {
 export function placeOfHook(hook: CallableFunction): string {
   const site = callSites(hook, HOOK_FRAMES).find((it) => !(it.getFileName() ?? "node:").startsWith("node:"));
   return site && !site.isAsync() ? `${site.getFileName()}:${site.getPosition()}` : "";
+}
+
+/** The beginning of the async function for whose promise V8 has called this hook. A built-in function has none. */
+export function functionOfHook(hook: CallableFunction): string | undefined {
+  const site = callSites(hook, HOOK_FRAMES).find((it) => !it.getFileName()?.startsWith("node:"));
+  return site?.getFileName() && !site.isAsync() ? beginningOf(site) : undefined;
+}
+
+/** False if the stack has fewer than `count` calls of the function that begins at this position. */
+export function mayBeRunning(place: string, count: number): boolean {
+  // The function is usually near, and a short trace is cheaper.
+  for (const limit of [NEAR_FRAMES, MAX_FRAMES]) {
+    const sites = callSites(mayBeRunning, limit).filter((site) => !site.isAsync());
+    if (sites.filter((site) => beginningOf(site) === place).length >= count) return true;
+    if (sites.length < limit) return false;
+  }
+  return true;
+}
+
+function beginningOf(site: NodeJS.CallSite): string {
+  return `${site.getFileName()}:${site.getEnclosingLineNumber()}:${site.getEnclosingColumnNumber()}`;
 }
 
 /** True if the function is on the stack, and something has called it directly. */

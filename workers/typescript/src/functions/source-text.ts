@@ -1,38 +1,46 @@
 // Rough answers from the source text of the application's code, which is all that JavaScript reveals of a closure.
-import { readFileSync } from "node:fs";
-import { stripTypeScriptTypes } from "node:module";
-import { fileURLToPath } from "node:url";
+//
+// An answer that lets a signal go back comes from a whitelist: code that is not understood may store it.
 import { attempt } from "../errors.js";
+import { closingBracket, endOfExpression, endOfFunction, KEYWORD, MAX_CACHED, scopeAround } from "./source-syntax.js";
+import { VARIABLES, variablesIn, withoutBodies, withoutLiterals, withSingleDeclarations } from "./source-syntax.js";
 
-const MAX_CACHED = 1_000;
 const LOOKBEHIND_CHARS = 200;
-const LITERAL = /\/\/.*|\/\*[^]*?\*\/|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|`(?:[^`\\]|\\[^])*`/g;
 const NAME = /[\w$]+/g;
-const VARIABLES = /\b(?:const|let|var|using(?= +[\w$]+\s*(?:=|of\b)))\s*([\w$]+|\{[^}]*\}|\[[^\]]*\])/;
-const NEXT_VARIABLE = /^,\s*(?=[{[]|[\w$]+\s*[=,;:}\n])/;
 const PARAMETERS = /([\w$]+|\([^()]*\))\s*=>|\b(?:function[\s\w$]*|catch\s*)(\([^()]*\))/;
 const DECLARATION = new RegExp(`${VARIABLES.source}|${PARAMETERS.source}`, "g");
 const PLACE = String.raw`(?<![\w$.])([\w$]+)(?:\.#?[\w$]+|\[[^\]]*\])*`;
 const MUTATORS = "push|pop|shift|unshift|splice|sort|add|set|delete|clear|getOrInsert|getOrInsertComputed";
 const WRITE = new RegExp(
-  String.raw`${PLACE}(?:\s*(?:[-+*/%]|\|\|?|&&?|\?\?)?=(?![=>])|\+\+|--|\.(?:${MUTATORS})\()|` +
-    String.raw`(?:\+\+|--|\bdelete |\bObject\.assign\()([\w$]+)`,
+  String.raw`${PLACE}(?:\s*(?:[-+/%^]|\*\*?|\|\|?|&&?|\?\?)?=(?![=>])|\+\+|--|\.(?:${MUTATORS})\()|` +
+    String.raw`(?:\+\+|--|\bdelete |\bObject\.assign\()${PLACE}`,
   "g",
+);
+/** The targets of `({ payload: job } = …)`, `[job] = …` and `for (job of …)`. */
+const PATTERN = /(?:\{[^{}]*\}|(?<![\w$)\]])\[[^[\]]*\])(?=\s*=(?![=>]))/g;
+const LOOP_TARGET = /(\bfor\s*(?:await\s*)?\([^;()]*?\s)(?:of|in)\b/g;
+const ASSIGNMENT = new RegExp(String.raw`(?:${VARIABLES.source}|(?<![\w$.])([\w$]+))\s*(?:=(?![=>])|of\b)`, "g");
+const DECLARATION_HEAD = new RegExp(String.raw`${VARIABLES.source}\s*(?:=|of\b|in\b)?|${PARAMETERS.source}`, "g");
+const READER_NAMES = "map|flatMap|filter|slice|find|some|every|reduce|includes|has|join|keys|values|entries";
+const HARMLESS_METHODS =
+  String.raw`${READER_NAMES}|forEach|at|concat|flat|indexOf|sort|split|trim|replace|startsWith|endsWith|` +
+  String.raw`get(?:Time|UTC\w+)?|to[A-Z]\w+|then|catch|finally|reply|cancel`;
+const HARMLESS_METHOD = new RegExp(`^(?:${HARMLESS_METHODS})$`);
+/** Whatever remains of a change or a call after the known forms are removed. `@` is the rest of a template. */
+const UNKNOWN_CHANGE = /(?<![=!<>])=(?![=>])|<<=|>>=|\+\+|--|[`'"@]|\b(?:delete|yield|eval|Reflect|prototype)\b/;
+const UNKNOWN_CALL = new RegExp(
+  String.raw`(?<!\})\)\(|[)\]]\.(?!(?:${HARMLESS_METHODS})\()[\w$]+\(|\bObject\.(?:define|setProto|assign\(\()`,
 );
 const CALL = new RegExp(String.raw`(\b(?:new|function)\s+)?(${PLACE})\s*\(`, "g");
 const ALIAS = new RegExp(String.raw`${VARIABLES.source}\s*(?:=|\bof\b)\s*(?:await\s+)?([\w$]+)(?![\w$(])`, "g");
-const CALLBACK = /\.then\(\s*([\w$]+)[\w$.]*\s*[,)]/g;
+const CALLBACK = new RegExp(
+  String.raw`\.(?:then|finally|forEach|map|flatMap|filter|reduce|find|some|every)\(\s*([\w$]+)[\w$.]*\s*[,)]`,
+  "g",
+);
 const OWN_PARAMETERS = /^\s*(?:async\b\s*)?(?:function\b)?[\s*]*([\w$]+\s*=>|[\w$]*\s*\([^()]*\))/;
 const CONTEXT = /([\w$.#]+)\.(?:step|waitForSignal|receiveSignal|sleep|sleepUntil|scope|race|repeat)\(/g;
 const CONTEXT_OR_LOGGER = /(?:^|\.#?)(?:(?:ctx|context)\.[\w$]+|log(?:ger)?(?:\.(?:debug|info|warn|error))?)$/;
-const KEYWORD =
-  /^(?:if|for|while|switch|catch|return|throw|await|async|function|typeof|void|new|of|in|else|case|yield|null|true|false|\d.*)$/;
-const PREFIX_KEYWORD = /^(?:const|let|var|delete|do|instanceof)$/;
-/** The rest of `(cart as Cart).items`. */
-const STRIPPED_CAST = /(?<![\w$)\]])\(([\w$.#]+) {2,}\)(?=[.[])/g;
-/** The gap in `ctx.step<Cart>(`, `carts![id]` or `counts[id]!++`. */
-const STRIPPED_SUFFIX = /((?<![\w$])[\w$]+|\]) +(?=[([]|\+\+|--)/g;
-const READERS = /^(?:map|flatMap|filter|slice|find|some|every|reduce|includes|has|join|keys|values|entries)$/;
+const READERS = new RegExp(`^(?:${READER_NAMES})$`);
 const WAIT = new RegExp(
   String.raw`(?:${VARIABLES.source}\s*=\s*)?(?:await\s+)?[\w$.#]+\.(?:waitForSignal|receiveSignal|race)\(`,
   "g",
@@ -41,10 +49,13 @@ const ENDLESS_LOOP = /\bfor\s*\(\s*;\s*;\s*\)|\bwhile\s*\(true\)/;
 const STATEMENT_START = /(?:^|[;{})]|\b(?:else|void))\s*(?:await\s+)?$/;
 const RESUMPTION = /\bawait\b|\.then\(/g;
 const AWAITED_SIGNAL = /^await\s+[\w$.#]+\.(?:waitForSignal|receiveSignal|race|scope|repeat|all|any)\(/;
-const CONSTANT = /^\s*(?:void\b[^]*|undefined|null|true|false|-?\d[\w.]*)?\s*$/;
+
+type Role = "block" | "helper";
 
 /** A call of a function or method that the code does not own. */
 interface OuterCall {
+  /** The variable with which the callee begins. */
+  root: string;
   name: string;
   isMethod: boolean;
   /** Its result is not used, so it is made for its effect. */
@@ -56,6 +67,8 @@ interface OuterCall {
   getsContext?: boolean;
   /** It is in a turn that may have brought a signal. */
   followsWait?: boolean;
+  /** An earlier statement has an `await`. */
+  followsAwait?: boolean;
 }
 
 interface Analysis {
@@ -65,13 +78,18 @@ interface Analysis {
   writesAlias: boolean;
   /** It does so in a turn that may have brought a signal. */
   writesAfterWait: boolean;
+  /** It has an assignment or a call whose target is not understood, or may be shared with outer code. */
+  isOpaque: boolean;
+  /** The outer variables and aliases that it writes. */
+  written: string[];
+  declared: Set<string>;
+  parameters: string[];
   /** It calls the context, or passes it on. */
   usesContext: boolean;
   calls: OuterCall[];
 }
 
 const analyses = { block: new Map<string, Analysis>(), helper: new Map<string, Analysis>() };
-const functions = new Map<string, string>();
 
 export function writesOuterVariable(code: unknown): boolean {
   return analyse(code, "block").writes;
@@ -96,8 +114,8 @@ const isStore = (it: OuterCall): boolean => it.isMethod && it.isStatement && it.
  * pass the context to a helper, but none of its own values.
  */
 export function mayChangeOuterState(code: unknown): boolean {
-  const { writes, writesAlias, calls } = analyse(code, "block");
-  return writes || writesAlias || calls.some((it) => it.isMethod || it.getsValue || !it.getsContext);
+  const { writes, writesAlias, isOpaque, calls } = analyse(code, "block");
+  return writes || writesAlias || isOpaque || calls.some((it) => it.isMethod || it.getsValue || !it.getsContext);
 }
 
 /**
@@ -105,13 +123,13 @@ export function mayChangeOuterState(code: unknown): boolean {
  * parameters count as outer objects. A text that does not use the context is not that of the running code.
  */
 export function helperMayChangeOuterState(text: string): boolean {
-  const { writes, writesAlias, usesContext, calls } = analyse(text, "helper");
+  const { writes, writesAlias, isOpaque, usesContext, calls } = analyse(text, "helper");
   const mayChange = (it: OuterCall): boolean => (it.isMethod ? !READERS.test(it.name) : !it.getsContext);
-  return !usesContext || writes || writesAlias || calls.some(mayChange);
+  return !usesContext || writes || writesAlias || isOpaque || calls.some(mayChange);
 }
 
 /** The names of the outer functions to which this code passes the context. */
-export function contextHelpers(code: unknown, role: "block" | "helper"): string[] {
+export function contextHelpers(code: unknown, role: Role): string[] {
   return analyse(code, role).calls.flatMap((it) => (it.getsContext && !it.isMethod ? it.name : []));
 }
 
@@ -140,46 +158,71 @@ export function isDoneAtNextWait(source: string, { isFirst }: { isFirst: boolean
  * Like `mayChangeOuterState`, for a function on the stack of a wait. The caller checks the `helpers` on that stack
  * too. Any other outer function that gets no value is taken to wait or to compute, unless it is called for its effect.
  */
-export function branchMayStoreSignal(code: unknown, helpers: string[], role: "block" | "helper" = "helper"): boolean {
-  const { writes, writesAlias, calls } = analyse(code, role);
+export function branchMayStoreSignal(code: unknown, helpers: string[], role: Role = "helper"): boolean {
+  const { writes, writesAlias, isOpaque, calls } = analyse(code, role);
   const mayStore = ({ name, isMethod, getsValue, isStatement, isAwaited }: OuterCall): boolean =>
     !helpers.includes(name) && (isMethod || getsValue || (isStatement && !isAwaited));
-  return code === "" || writes || writesAlias || calls.some(mayStore);
+  return code === "" || writes || writesAlias || isOpaque || calls.some(mayStore);
 }
 
 /** True if the code calls an outer function without the context when it has its signal, as in `return stop()`. */
-export function callsAfterWait(code: string, helpers: string[], role: "block" | "helper"): boolean {
-  return analyse(code, role).calls.some(
-    (it) => !helpers.includes(it.name) && !it.getsContext && (role === "block" || (it.followsWait && !it.isAwaited)),
+export function callsAfterWait(code: string, helpers: string[], role: Role): boolean {
+  const isAfter = (it: OuterCall): boolean =>
+    role === "block" || !!it.followsAwait || (!!it.followsWait && !it.isAwaited);
+  return analyse(code, role).calls.some((it) => !helpers.includes(it.name) && !it.getsContext && isAfter(it));
+}
+
+/**
+ * For each plain store of the code, the outer variables that it may change. Such a store is a write, or passes a value
+ * to a call that is made for its effect, as in `add(x);`. The code `around` may declare or pass that function.
+ */
+export function storesOf(
+  code: string,
+  role: Role,
+  { helpers, around }: { helpers: string[]; around: unknown[] },
+): string[][] {
+  const { written, calls, parameters } = analyse(code, role);
+  const namesIn = (text: string): string[] => storesOf(text, "block", { helpers, around: [] }).flat();
+  const stores = calls.filter((it) => it.isStatement && it.getsValue && !helpers.includes(it.name));
+  const changed = stores.map(({ root, isMethod }) => {
+    if (isMethod) return [root];
+    if (parameters.includes(root)) return around.flatMap(innerFunctions).flatMap(namesIn);
+    const declarations = around.flatMap((outer) => functionNamed(outer, root) ?? []);
+    return declarations.length > 0 ? declarations.flatMap(namesIn) : [root];
+  });
+  return [...written.map((name) => [name]), ...changed];
+}
+
+/** True if the closure names one of these outer variables, or calls a function of the code `around` that does. */
+export function mayRead(closure: string, names: string[], around: unknown): boolean {
+  const freeNames = (text: string): string[] => variablesIn(text).filter((name) => !declares(text, name));
+  const own = freeNames(withoutLiterals(closure));
+  const indirect = own.flatMap((name) => freeNames(functionNamed(around, name) ?? ""));
+  return [...own, ...indirect].some((name) => names.includes(name));
+}
+
+export function declares(code: unknown, name: string): boolean {
+  return analyse(code, "block").declared.has(name);
+}
+
+function functionNamed(code: unknown, name: string): string | undefined {
+  const text = withoutLiterals(String(code));
+  const escaped = RegExp.escape(name);
+  const start = new RegExp(
+    String.raw`\bfunction\s+${escaped}\(|(?<=\b(?:const|let) ${escaped} = )(?:async|function|\(|\w+ =>)`,
   );
+  const index = text.search(start);
+  return index < 0 ? undefined : text.slice(index, endOfFunction(text, index));
 }
 
-/** True if the code writes outer state, or passes a value to a call that it makes for its effect, as in `add(x);`. */
-export function hasStore(code: string, helpers: string[], role: "block" | "helper"): boolean {
-  const { writes, writesAlias, calls } = analyse(code, role);
-  return writes || writesAlias || calls.some((it) => it.isStatement && it.getsValue && !helpers.includes(it.name));
-}
-
-/** False if the function returns only constants, or is an arrow whose expression is a write, as in `a.push(x)`. */
-export function returnsValue(code: string): boolean {
-  const text = withoutBodies(withoutLiterals(code));
-  let start = 0;
-  while (start < text.length && text[start] !== "{" && !text.startsWith("=>", start)) {
-    start = (text[start] === "(" ? closingBracket(text, start) : start) + 1;
-  }
-  if (start >= text.length) return true;
-  let body = text.slice(start).replace(/^=>/, "").trim();
-  if (body.startsWith("{")) return [...body.matchAll(/\breturn\b([^;}\n]*)/g)].some(([, it]) => !CONSTANT.test(it!));
-  if (body.startsWith("(") && closingBracket(body, 0) === body.length - 1) body = body.slice(1, -1).trim();
-  for (let index = 0; index < body.length; index++) {
-    if (body[index] === ",") return !CONSTANT.test(body.slice(index + 1));
-    if ("([{".includes(body[index]!)) index = closingBracket(body, index);
-  }
-  return !CONSTANT.test(body) && body.search(WRITE) !== 0;
+function innerFunctions(code: unknown): string[] {
+  const text = withoutBodies(withoutLiterals(String(code)));
+  const starts = [...text.matchAll(new RegExp(PARAMETERS, "g"))].map(({ index }) => index);
+  return starts.slice(1).map((index) => text.slice(index, endOfFunction(text, index)));
 }
 
 /** The parameters of a block are its own copies. Those of a helper may refer to outer objects. */
-function analyse(code: unknown, role: "block" | "helper"): Analysis {
+function analyse(code: unknown, role: Role): Analysis {
   const source = attempt(() => String(code)) ?? "";
   const cached = analyses[role].get(source);
   if (cached) return cached;
@@ -189,54 +232,132 @@ function analyse(code: unknown, role: "block" | "helper"): Analysis {
     .replace(/\.\.\./g, " ")
     .replace(/\s*\??\.(?=[#\w$])/g, ".")
     .replace(/\?\.(?=[([])/g, "");
-  const namesIn = (part = ""): string[] => part.match(NAME) ?? [];
-  const declared = new Set([...text.matchAll(DECLARATION)].flatMap(([, ...parts]) => namesIn(parts.join())));
-  const contexts = [...text.matchAll(CONTEXT)].map(([, receiver]) => receiver!);
-  const parameters = role === "helper" ? namesIn(OWN_PARAMETERS.exec(text)?.[1]) : [];
-  const values = new Set([...declared].filter((name) => !parameters.includes(name)));
-  const owned = new Set([...values, ...[...text.matchAll(/\bfunction[\s*]+([\w$]+)/g)].map(([, name]) => name!)]);
-  const isOuter = (name: string): boolean => !(owned.has(name) || KEYWORD.test(name) || isStandardGlobal(name));
-  for (const [, names, from] of text.matchAll(ALIAS)) {
-    if (isOuter(from!) && !contexts.includes(from!)) for (const name of namesIn(names)) owned.delete(name);
-  }
-
-  const calls: OuterCall[] = [];
-  for (const { 0: head, 1: keyword, 2: callee = "", 3: root = "", index } of text.matchAll(CALL)) {
-    const end = closingBracket(text, index + head.length - 1);
-    const after = text.slice(end + 1);
-    const dot = callee.lastIndexOf(".");
-    const isOfContext = CONTEXT_OR_LOGGER.test(callee) || (dot > 0 && contexts.includes(callee.slice(0, dot)));
-    const isDefinition = /^\s*\{/.test(after);
-    if (keyword || isDefinition || isOfContext || !isOuter(root)) continue;
-    const before = text.slice(Math.max(0, index - LOOKBEHIND_CHARS), index);
-    const given = namesIn(text.slice(index + head.length, end));
-    calls.push({
-      name: callee.slice(dot + 1),
-      isMethod: callee !== root || /^\.(?!then\b|catch\b|finally\b)/.test(after),
-      isStatement: STATEMENT_START.test(before),
-      isAwaited: /\bawait\s+$/.test(before),
-      getsValue: given.some((it) => it === "await" || values.has(it)),
-      getsContext: given.some((it) => it === "ctx" || it === "context" || contexts.includes(it)),
-      followsWait: followsWait(text, index + head.length),
-    });
-  }
-  for (const [, name = ""] of text.matchAll(CALLBACK)) {
-    if (isOuter(name)) calls.push({ name, isMethod: false, isStatement: false, isAwaited: false, getsValue: true });
-  }
-
-  const statements = text.replace(DECLARATION, (declaration) => ";".padEnd(declaration.length));
+  const names = new Names(text, role);
+  const calls = outerCalls(text, names);
+  const blank = (part: string): string => ";".padEnd(part.length);
+  const statements = text
+    .replace(DECLARATION_HEAD, blank)
+    .replace(LOOP_TARGET, "$1= ")
+    .replace(PATTERN, (pattern) =>
+      pattern.replace(/[\w$]+\s*:|[{}[\]]/g, (it) => " ".repeat(it.length)).replaceAll(",", "="),
+    );
   const targets = [...statements.matchAll(WRITE)].map(({ 0: write, 1: before, 2: after, index }) => {
-    return { root: (before ?? after)!, isInObject: /[.[]/.test(write), end: index + write.length };
+    const root = (before ?? after)!;
+    const isInObject = /[.[]/.test(write);
+    const isOuter = !names.isDeclaredAt(root, index);
+    return { root, isInObject, isOuter, isAlias: isInObject && !names.owned.has(root), end: index + write.length };
   });
+  const mayChangeShared = ({ 2: callee = "", 3: root = "" }: RegExpExecArray): boolean =>
+    names.shared.has(root) && !names.isOfContext(callee) && !HARMLESS_METHOD.test(callee.split(".").at(-1)!);
   const analysis = {
-    writes: targets.some(({ root }) => !declared.has(root)),
-    writesAlias: targets.some(({ root, isInObject }) => isInObject && !owned.has(root)),
-    writesAfterWait: targets.some(({ root, end }) => !declared.has(root) && followsWait(text, end)),
-    usesContext: contexts.length > 0 || /\b(?:ctx|context)\./.test(text) || calls.some((it) => it.getsContext),
+    writes: targets.some(({ isOuter }) => isOuter),
+    writesAlias: targets.some(({ isAlias }) => isAlias),
+    writesAfterWait: targets.some(({ isOuter, end }) => isOuter && followsWait(text, end)),
+    isOpaque:
+      UNKNOWN_CHANGE.test(statements.replace(WRITE, blank)) ||
+      UNKNOWN_CALL.test(text) ||
+      targets.some(({ root, isInObject }) => isInObject && names.shared.has(root)) ||
+      [...text.matchAll(CALL)].some(mayChangeShared),
+    written: targets.filter((it) => it.isOuter || it.isAlias).map(({ root }) => root),
+    declared: names.declared,
+    parameters: names.parameters,
+    usesContext: names.contexts.length > 0 || /\b(?:ctx|context)\./.test(text) || calls.some((it) => it.getsContext),
     calls,
   };
   if (analyses[role].size < MAX_CACHED) analyses[role].set(source, analysis);
   return analysis;
+}
+
+/** The variables of a function. */
+class Names {
+  readonly contexts: string[];
+  readonly parameters: string[];
+  readonly declared: Set<string>;
+  /** The declared variables, without the parameters of a helper. */
+  readonly values: Set<string>;
+  /** Those of them that are no plain alias of an outer object, and the declared functions. */
+  readonly owned: Set<string>;
+  /** The owned variables that may still refer to something outside, such as the parameter of an inner function. */
+  readonly shared = new Set<string>();
+  readonly #bindings: { name: string; start: number; end: number }[] = [];
+
+  constructor(text: string, role: Role) {
+    const own = OWN_PARAMETERS.exec(text);
+    for (const { 1: variables, 2: arrow, 3: list, index } of text.matchAll(DECLARATION)) {
+      const [start, end] = variables ? scopeAround(text, index) : [index, endOfFunction(text, index)];
+      for (const name of variablesIn((variables ?? arrow ?? list)!.replace(/=[^,}]*/g, ""))) {
+        this.#bindings.push({ name, start, end });
+        if (!variables && index >= (own?.[0].length ?? 0)) this.shared.add(name);
+      }
+    }
+    this.declared = new Set(this.#bindings.map(({ name }) => name));
+    this.contexts = [...text.matchAll(CONTEXT)].map(([, receiver]) => receiver!);
+    this.parameters = role === "helper" ? (own?.[1]!.match(NAME) ?? []) : [];
+    this.values = this.declared.difference(new Set(this.parameters));
+    this.owned = new Set([...this.values, ...[...text.matchAll(/\bfunction[\s*]+([\w$]+)/g)].map(([, it]) => it!)]);
+    for (const [, names, from] of text.matchAll(ALIAS)) {
+      if (this.#isForeign(from!)) for (const name of names!.match(NAME) ?? []) this.owned.delete(name);
+    }
+    for (const { 0: head, 1: variables, 2: assigned, index } of text.matchAll(ASSIGNMENT)) {
+      const value = text.slice(index + head.length, endOfExpression(text, index + head.length));
+      const [, callee = ""] = /^\s*(?:await\s+)?([\w$.#]+)\(/.exec(value) ?? [];
+      // The result of a step is a copy, and the text of an inner function is read with the rest.
+      if (this.isOfContext(callee) || /^\s*(?:async\b|function\b|(?:\([^()]*\)|[\w$]+)\s*=>)/.test(value)) continue;
+      if (!variablesIn(value).some((name) => this.shared.has(name) || this.#isForeign(name))) continue;
+      for (const name of variablesIn((variables ?? assigned)!)) if (this.owned.has(name)) this.shared.add(name);
+    }
+  }
+
+  isDeclaredAt(variable: string, index: number): boolean {
+    return this.#bindings.some(({ name, start, end }) => name === variable && start <= index && index <= end);
+  }
+
+  isOuterAt(name: string, index: number): boolean {
+    return this.#isOuter(name) || (this.values.has(name) && !this.isDeclaredAt(name, index));
+  }
+
+  isOfContext(callee: string): boolean {
+    const receiver = callee.slice(0, Math.max(0, callee.lastIndexOf(".")));
+    return CONTEXT_OR_LOGGER.test(callee) || (receiver !== "Promise" && this.contexts.includes(receiver));
+  }
+
+  #isOuter(name: string): boolean {
+    return !(this.owned.has(name) || KEYWORD.test(name) || isStandardGlobal(name));
+  }
+
+  #isForeign(name: string): boolean {
+    return this.#isOuter(name) && !this.contexts.includes(name) && name !== "undefined";
+  }
+}
+
+function outerCalls(text: string, names: Names): OuterCall[] {
+  const calls: OuterCall[] = [];
+  for (const { 0: head, 1: keyword, 2: callee = "", 3: root = "", index } of text.matchAll(CALL)) {
+    const end = closingBracket(text, index + head.length - 1);
+    const after = text.slice(end + 1);
+    const isDefinition = keyword?.startsWith("function") || /^ *\{/.test(after);
+    if (isDefinition || names.isOfContext(callee) || !names.isOuterAt(root, index)) continue;
+    const before = text.slice(Math.max(0, index - LOOKBEHIND_CHARS), index);
+    const given = text.slice(index + head.length, end).match(NAME) ?? [];
+    const getsValue = given.some((it) => it === "await" || names.values.has(it));
+    if (keyword && (!getsValue || /\bthrow\s+$/.test(before))) continue;
+    calls.push({
+      root,
+      name: callee.slice(callee.lastIndexOf(".") + 1),
+      isMethod: callee !== root || /^\.(?!then\b|catch\b|finally\b)/.test(after),
+      isStatement: STATEMENT_START.test(before),
+      isAwaited: /\bawait\s+$/.test(before),
+      getsValue,
+      getsContext: given.some((it) => it === "ctx" || it === "context" || names.contexts.includes(it)),
+      followsWait: followsWait(text, index + head.length),
+      followsAwait: /\bawait\b[^]*;/.test(text.slice(0, index)),
+    });
+  }
+  for (const { 1: name = "", index } of text.matchAll(CALLBACK)) {
+    if (!names.isOuterAt(name, index)) continue;
+    calls.push({ root: name, name, isMethod: false, isStatement: false, isAwaited: false, getsValue: true });
+  }
+  return calls;
 }
 
 /**
@@ -257,77 +378,4 @@ function followsWait(text: string, operands: number): boolean {
 
 function isStandardGlobal(name: string): boolean {
   return name in globalThis && /^(?:[A-Z]|console$|structuredClone$|parse|is|(?:en|de)codeURI)/.test(name);
-}
-
-/** The code of a file as Node.js runs it, with spaces in place of types. */
-export function readSource(file: string): string {
-  const source = attempt(() => readFileSync(file.startsWith("file:") ? fileURLToPath(file) : file, "utf8")) ?? "";
-  return /\.[cm]?ts$/.test(file) ? (attempt(() => stripTypeScriptTypes(source)) ?? source) : source;
-}
-
-/** The text of the function that begins at `FILE:LINE:COLUMN`. It is empty if the file cannot be read. */
-export function functionAt(place: string): string {
-  let source = functions.get(place);
-  if (source !== undefined) return source;
-  const [, file = "", line, column] = /^(.*):(\d+):(\d+)$/.exec(place) ?? [];
-  const lines = readSource(file).split("\n");
-  const rest = lines.slice(Number(line) - 1).join("\n");
-  const text = withoutLiterals(rest.slice(Number(column) - 1));
-  let end = 0;
-  while (end < text.length && !";,)]}".includes(text[end]!)) {
-    const isBody = text[end] === "{";
-    end = ("([{".includes(text[end]!) ? closingBracket(text, end) : end) + 1;
-    if (isBody) break;
-  }
-  source = text.slice(0, end);
-  if (functions.size < MAX_CACHED) functions.set(place, source);
-  return source;
-}
-
-/**
- * Removes comments, the content of strings and the gaps of stripped types, but keeps the lines.
- * A template with a variable leaves a `%`.
- */
-export function withoutLiterals(source: string): string {
-  return source
-    .replace(LITERAL, (literal) => (/^`[^]*\$\{/.test(literal) ? "%" : "") + literal.replace(/[^\n]+/g, " "))
-    .replace(STRIPPED_CAST, "$1")
-    .replace(STRIPPED_SUFFIX, (gap, name: string) => (KEYWORD.test(name) || PREFIX_KEYWORD.test(name) ? gap : name));
-}
-
-/** The index of the bracket that closes the one at `start`. */
-export function closingBracket(text: string, start: number): number {
-  let depth = 0;
-  for (let index = start; index < text.length; index++) {
-    if ("([{".includes(text[index]!)) depth++;
-    else if (")]}".includes(text[index]!) && --depth === 0) return index;
-  }
-  return text.length;
-}
-
-/** Turns `let a = 1, b` into `let a = 1; let b`. In doubt, a declaration ends with its line. */
-function withSingleDeclarations(text: string): string {
-  const commas = new Set<number>();
-  for (const { index } of text.matchAll(new RegExp(VARIABLES, "g"))) {
-    for (let end = index; end < text.length && !";)]}\n".includes(text[end]!); end++) {
-      if ("([{".includes(text[end]!)) end = closingBracket(text, end);
-      const gap = text[end] === "," && NEXT_VARIABLE.exec(text.slice(end))?.[0];
-      if (!gap) continue;
-      commas.add(end);
-      end += gap.length - 1;
-    }
-  }
-  return text.replace(/,/g, (comma, index: number) => (commas.has(index) ? "; let " : comma));
-}
-
-/** The bodies of inline steps are not part of a replay. The arguments after them are. */
-function withoutBodies(text: string): string {
-  const start = text.indexOf(".step(");
-  if (start < 0) return text;
-  const open = start + ".step(".length;
-  let end = open;
-  for (let commas = 0; end < text.length && text[end] !== ")" && (text[end] !== "," || ++commas < 2); end++) {
-    if ("([{".includes(text[end]!)) end = closingBracket(text, end);
-  }
-  return `${text.slice(0, open)}${withoutBodies(text.slice(end))}`;
 }

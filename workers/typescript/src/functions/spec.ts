@@ -1,6 +1,7 @@
 // Translates the options and the input of an operation into the spec that the engine records.
 import crypto from "node:crypto";
-import { canonical, parse } from "../json.js";
+import { messageOf } from "../errors.js";
+import { canonical, parse, stringify } from "../json.js";
 import type { Compensation } from "./context.js";
 import type { Target } from "./definition.js";
 
@@ -137,6 +138,14 @@ function withoutNulls(value: unknown, omits: (name: string) => boolean): unknown
 export function excerptOf(json: string): string {
   // The node refuses half of a surrogate pair.
   return json.length <= EXCERPT_CHARS ? json : `${json.slice(0, EXCERPT_CHARS).replace(/[\ud800-\udbff]$/, "")}…`;
+}
+
+export function serialise(what: string, value: unknown): string {
+  try {
+    return stringify(value);
+  } catch (cause) {
+    throw new TypeError(`its ${what} is not JSON: ${messageOf(cause)}`, { cause });
+  }
 }
 
 export function withinLimit(what: string, json: string, limit: number): string {

@@ -1,10 +1,11 @@
 import { parse } from "../json.js";
 import type { Handler } from "../task.js";
-import { type Work, workOf } from "./beneficiaries.js";
+import { asSdk, type Work, workOf } from "./beneficiaries.js";
 import { StepFailed, type StepPromise } from "./context.js";
 import type { SignalRef, Target } from "./definition.js";
 import type { Handling } from "./listeners.js";
 import { opaque } from "./opaque-references.js";
+import type { Signal } from "./pending-signals.js";
 import { followThen, type Strand } from "./promise-graph.js";
 import type { StepRecord } from "./protocol.js";
 import type { Spec } from "./spec.js";
@@ -19,14 +20,26 @@ export interface StepRequest {
   spec: Spec;
   payload?: string;
   inline?: Step["inline"];
+  bodies?: unknown[];
+}
+
+interface Block {
+  open: Set<Step>;
+  /** The uses of each name. */
+  counts: Map<string, number>;
+  ignored: Set<Step>;
+  /** The suspended handlers of signals. */
+  suspensions: Set<Suspension>;
+  /** The signals that have led to no effect. */
+  signals: Set<Signal>;
 }
 
 /** A requested step, an iteration, or the function itself. */
 export class Step {
   /** The number of steps from the function down to this one. */
   readonly depth: number;
-  /** Set while its code runs: its open steps, the uses of each name, the ignored steps, and the suspended handlers. */
-  block?: { open: Set<Step>; counts: Map<string, number>; ignored: Set<Step>; suspensions: Set<Suspension> };
+  /** Set while its code runs. */
+  block?: Block;
   inline?: { body: Handler<unknown, unknown>; input: string };
   /** The innermost step that is declared late: this one, or a block around it. */
   lateRoot?: Step;
@@ -51,6 +64,14 @@ export class Step {
   keepsSignal = false;
   /** For a block: the application's function. */
   code?: unknown;
+  /** The promise of that function's result. */
+  main?: Work;
+  /** The application's functions that an inline step or a block runs, even if this replay does not. */
+  bodies: unknown[] = [];
+  /** It is a block whose code has run in this replay. */
+  isEntered = false;
+  /** It is a block in which code has begun an effect, replied or published. */
+  hasActed = false;
   /** True for a block whose code changes an outer variable. */
   writesOuterVariable = false;
   isLongSleep = false;
@@ -180,7 +201,7 @@ export class StepHandle<T> implements StepPromise<T> {
     step.work = workOf(this.#promise);
     step.isAwaited = false;
     step.listeners = 0;
-    step.onReopen = () => void (this.#promise = this.#nextResult(step, convert));
+    step.onReopen = () => void (step.work = workOf((this.#promise = this.#nextResult(step, convert))));
   }
 
   static stepOf(value: unknown): Step | undefined {
@@ -221,7 +242,7 @@ export class StepHandle<T> implements StepPromise<T> {
         const { payload, error } = result;
         const value = payload === undefined ? undefined : parse(payload);
         // The code may await the step only later.
-        if (error || convert) this.#promise.catch(() => {});
+        if (error || convert) void asSdk(() => this.#promise.catch(() => {}));
         if (error) reject(new StepFailed(step.key, error.code, { ...error, details: value }));
         else resolve((convert && !step.isSkipped ? convert(value ?? null, result, step) : opaque(value ?? null)) as T);
       };

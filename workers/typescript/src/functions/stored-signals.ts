@@ -8,7 +8,8 @@ import { BLOCKS } from "./journal.js";
 import type { StepRecord } from "./protocol.js";
 import type { Replay } from "./replay.js";
 import { callingHelpers } from "./source-line.js";
-import { branchMayStoreSignal, functionAt, storesAtOnce } from "./source-text.js";
+import { functionAt } from "./source-syntax.js";
+import { branchMayStoreSignal, storesAtOnce } from "./source-text.js";
 import { hash } from "./spec.js";
 import type { Step } from "./step.js";
 

@@ -8,7 +8,7 @@ import { sourceOf } from "./document.js";
 import { parentOf, type StepRecord } from "./protocol.js";
 import { Replay } from "./replay.js";
 import type { ReplayOptions } from "./replay-options.js";
-import { runTurn } from "./scheduler.js";
+import { takeTurn } from "./scheduler.js";
 
 /** The default limit of a node. */
 const MAX_PAYLOAD_BYTES = 2 << 20;
@@ -78,7 +78,7 @@ function start(functions: Functions, task: TestTask, records: StepRecord[], opti
   // The code does not change during a test.
   const [required, inner] = splitJournal(records);
   const replay = new Replay(definition, invocation, required, options);
-  replay.listeners.noteWaits(inner);
+  replay.listeners.noteFinishedBlocks(inner);
   return replay;
 }
 
@@ -88,7 +88,7 @@ async function respond(replay: Replay): Promise<object> {
     const message = "a loser has given its signal back, so the code is replayed";
     return { failure: { code: "FUNCTION_INVALID", message, retryable: true } };
   }
-  while (replay.hasTurn) await new Promise<void>((resolve) => runTurn(replay, resolve));
+  while (replay.hasTurn) await takeTurn(replay);
   // Node.js reports an unhandled rejection only after the last turn.
   await setImmediate();
   if (replay.failure) {

@@ -8,7 +8,8 @@ import { type Work, workOf } from "./beneficiaries.js";
 import type { Cause, Handling, Origin } from "./listeners.js";
 import type { Observer } from "./promise-graph.js";
 import type { Replay } from "./replay.js";
-import { functionAt, isDoneAtNextWait } from "./source-text.js";
+import { functionAt } from "./source-syntax.js";
+import { isDoneAtNextWait } from "./source-text.js";
 import { hash } from "./spec.js";
 import type { Step } from "./step.js";
 
