@@ -14,6 +14,8 @@ use crate::state::{RunStatus, Work};
 
 const NEW_KEYS: &str = "work that followed the signal would run again with new idempotency keys; check its effects, \
                         and settle the item";
+const TAKEN_BY_CODE: &str = "the function's code may have used the signal, or may still hold it; check its effects and \
+                             its state, send the signal anew if it is missing, and settle the item";
 
 /// A dropped signal that may be sent to the newest run of its execution. The caller closes the item in the same commit.
 #[derive(Debug)]
@@ -46,6 +48,10 @@ impl Redeliver {
         if item.unit.is_empty() {
             return Err(Refusal::NotRedrivable("the signal was already delivered again, and is buffered"));
         }
+        // The history shows neither the code's variables, nor which steps and inputs derive from the signal.
+        if function_of(&item.unit).is_some() {
+            return Err(Refusal::NotRedrivable(TAKEN_BY_CODE));
+        }
         let is_handled = current.handlers.event.contains_key(&signal.signal);
         if key::is_handler_path(&item.unit) && !is_handled {
             return Err(Refusal::NotRedrivable("the execution's version has no handler for the signal; migrate it"));
@@ -59,8 +65,8 @@ impl Redeliver {
                 "the run began before cluster format 5, so its handler would repeat its work under new keys",
             ));
         }
-        let reach = reach_of(item);
-        let follows = |row: &&EffectRow| key::is_under(&row.unit, reach) && row.updated_at_ms >= received.timestamp_ms;
+        let follows =
+            |row: &&EffectRow| key::is_under(&row.unit, &item.scope) && row.updated_at_ms >= received.timestamp_ms;
         let may_stand =
             |row: &&EffectRow| row.may_be_in_force || !row.children().is_empty() && row.state != EffectState::Undone;
         let mut standing = ledger.effects.iter().filter(follows).filter(may_stand);
@@ -83,11 +89,6 @@ impl Redeliver {
     pub fn work<'l>(ledger: &'l Ledger, item: &'l Item) -> impl Iterator<Item = &'l EffectRow> + Clone {
         ledger.effects.iter().filter(|row| key::is_handler_path(&item.unit) && key::is_under(&row.unit, &item.unit))
     }
-}
-
-/// The block whose work may depend on the signal. The code of a function can pass it to any of its steps.
-fn reach_of(item: &Item) -> &str {
-    function_of(&item.scope).unwrap_or(&item.scope)
 }
 
 /// True if a handler of `current` sends this request of a handler with the same key. A key derives from the unit's

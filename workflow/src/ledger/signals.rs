@@ -4,6 +4,7 @@ use super::fold::{LedgerFold, Moment};
 use super::scopes::Stop;
 use super::{Item, ItemKind, Ledger, SignalRow, SignalState};
 use crate::event::Seq;
+use crate::function::function_of;
 use crate::key::{self, Key, ROOT};
 use crate::state::RunStatus;
 
@@ -14,9 +15,12 @@ pub(super) fn is_redelivery(dedup_id: Option<&str>) -> bool {
     dedup_id.is_some_and(|id| id.starts_with(REDELIVERED))
 }
 
-fn unhandled_item(seq: Seq, name: &str, wait: &Key, since: Moment) -> Item {
-    let message = format!("The signal {name} reached {wait}, but the code may have ended without handling it");
-    Item { signal: Some(seq), ..Item::new(ItemKind::DroppedSignal, wait, since, message) }
+fn taken_item(seq: Seq, name: &str, receiver: &Key, since: Moment) -> Item {
+    let message = match function_of(receiver) {
+        Some(_) => format!("The signal {name} reached {receiver}, but the code may have ended without handling it"),
+        None => format!("The signal {name} was dropped after {receiver} took it"),
+    };
+    Item { signal: Some(seq), ..Item::new(ItemKind::DroppedSignal, receiver, since, message) }
 }
 
 impl LedgerFold {
@@ -29,7 +33,7 @@ impl LedgerFold {
                 && signal.receiver.as_ref().is_some_and(|wait| self.collected.contains(wait, is_stopped));
             let stop = stop.filter(|_| !is_collected);
             let report = signal.receiver.as_ref().and_then(|wait| self.unhandled.get_key_value(wait));
-            ledger.items.extend(report.map(|(wait, since)| unhandled_item(seq, &signal.name, wait, *since)));
+            ledger.items.extend(report.map(|(wait, since)| taken_item(seq, &signal.name, wait, *since)));
             let state = match &signal.receiver {
                 _ if report.is_some() => SignalState::Dropped,
                 _ if is_collected => SignalState::Handled,
@@ -43,12 +47,10 @@ impl LedgerFold {
             match stop.zip(signal.receiver.as_ref()) {
                 _ if report.is_some() => {}
                 Some((Stop { seq: stop_seq, at_ms, is_final: true }, receiver)) => {
-                    let message = format!("The signal {} was dropped after {receiver} took it", signal.name);
                     let since = Moment { seq: stop_seq, is_note: false, at_ms };
-                    let item = Item::new(ItemKind::DroppedSignal, receiver, since, message);
                     let stopped = key::chain(receiver).filter(|at| *at != ROOT && self.scopes.stop_of(at).is_some());
                     let scope = stopped.last().map_or_else(|| receiver.clone(), Key::from);
-                    ledger.items.push(Item { signal: Some(seq), scope, ..item });
+                    ledger.items.push(Item { scope, ..taken_item(seq, &signal.name, receiver, since) });
                 }
                 // Unlike an operator's cancel, nobody has decided on this one.
                 _ if self.is_cancelled_by_limit

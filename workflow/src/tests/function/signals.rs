@@ -162,22 +162,22 @@ fn signal_that_a_stopped_block_has_collected_is_an_item_only_if_it_began_work() 
 }
 
 #[test]
-fn dropped_signal_is_delivered_again_only_if_no_step_of_its_function_has_followed() {
-    let reported = adding("main.unhandled_signal@g0", r#"{"kind":"value"}"#, r#""main.a@1.w@1""#);
-    for end in [reported, FunctionEntry::Cancel("main.a@1".into())] {
-        for has_paid_since in [false, true] {
+fn dropped_signal_that_the_code_may_have_used_is_not_delivered_again() {
+    let report = adding("main.unhandled_signal@g0", r#"{"kind":"value"}"#, r#""main.a@1.w@1""#);
+    for end in [report, FunctionEntry::Cancel("main.a@1".into())] {
+        // The signal reaches a step outside its block, or only the input of the next run.
+        for has_paid in [true, false] {
             let mut run = activated();
-            run.add("main.earlier@1", TASK).succeed("main.earlier@1", "0").now_ms += 1;
             run.add("main.a@1", SCOPE).add("main.a@1.w@1", WAIT).signal("go", "1");
-            if has_paid_since {
+            if has_paid {
                 run.add("main.debit@1", TASK).succeed("main.debit@1", "0");
             }
             run.update(end.clone()).add("main.next@1", r#"{"kind":"continue_as_new"}"#);
             let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
             let item = ledger.open_items().next().unwrap();
             let received = run.history.iter().find(|it| Some(it.seq) == item.signal).unwrap();
-            let delivery = Redeliver::new(&run.run, &ledger, item, received, run.run.definition());
-            assert_eq!(delivery.is_err(), has_paid_since, "{end:?}");
+            let refusal = Redeliver::new(&run.run, &ledger, item, received, run.run.definition()).unwrap_err();
+            assert!(format!("{refusal:?}").contains("may have used the signal"), "{end:?} {has_paid}: {refusal:?}");
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use orbit_client::{Call, Client};
 use serde::Deserialize;
+use workflow::internal::working::function_of;
 
 use crate::cli::Error;
 use crate::cli::args::remote::{Remote, RemoteCommand};
@@ -68,11 +69,19 @@ struct Signal {
 struct Item {
     id: String,
     kind: String,
+    unit: Option<String>,
     message: String,
     state: String,
     reason: Option<String>,
     settled_by: Option<String>,
     owner_execution_id: Option<String>,
+}
+
+impl Item {
+    /// False for a signal that the code of a function has taken, because the node refuses to deliver it again.
+    fn is_deliverable(&self) -> bool {
+        self.kind == "dropped_signal" && self.unit.as_deref().and_then(function_of).is_none()
+    }
 }
 
 impl RemoteCommand for Effects {
@@ -165,7 +174,7 @@ fn note_next_steps(output: &mut Output, ledgers: &[Ledger]) {
     let open = || ledgers.iter().flat_map(|run| run.open_items.iter().map(move |item| (&run.execution_id, item)));
     let is_open =
         |id: &str| ledgers.iter().any(|run| run.execution_id == id && ["RUNNING", "PAUSED"].contains(&&*run.status));
-    if let Some((id, _)) = open().find(|(id, item)| item.kind == "dropped_signal" && is_open(id)) {
+    if let Some((id, _)) = open().find(|(id, item)| item.is_deliverable() && is_open(id)) {
         output.note(format_args!("tip: `orbit redrive {id} --item ITEM` delivers a dropped signal again"));
     }
     if let Some((id, _)) = open().next() {

@@ -8,6 +8,7 @@
   import { href } from "../../../lib/router.svelte";
   import type { LedgerItem } from "../../../lib/schemas";
   import { canCall } from "../../../lib/session.svelte";
+  import { isAddedStep } from "../keys";
   import { getRun } from "../run.svelte";
   import { runLink, type ItemAction, type ItemGroup } from "./ledger";
 
@@ -46,7 +47,7 @@
           </small>
         </div>
         <div class="row">
-          {#if mayRedeliver && item.kind === "dropped_signal"}
+          {#if mayRedeliver && item.kind === "dropped_signal" && !isAddedStep(item.unit ?? "")}
             <button class="button small" onclick={() => begin("redeliver", [item])}>
               Deliver again…<span class="visually-hidden">({item.id})</span>
             </button>
