@@ -96,7 +96,8 @@ func (u *Future[T]) IsSkipped() bool { return u.inner.Get().IsSkipped }
 // result if the step has finished first. A signal that the code has not read goes back to the buffer.
 //
 // For the code of [Go], it stops that code and its open steps. Its finished steps are not compensated.
-// Cancel may be deferred, and has no effect after Get.
+// Cancel may be deferred, and has no effect after Get. If a deferred one stops the handler of a signal, that signal
+// becomes an open item. A listener or the consumer of its queue needs no Cancel, because a return waits for it.
 func (u *Future[T]) Cancel() { u.inner.Cancel() }
 
 // StepError is the error of a failed step. errors.As also finds its [Failure].

@@ -50,6 +50,7 @@ func (r *Replay) iterate(repeat *Step, op *Operation, number int, state []byte) 
 		if result.Error == nil && json.Unmarshal(result.Payload, &iteration) == nil && !iteration.Done {
 			r.iterate(repeat, op, number+1, iteration.Value)
 		} else {
+			repeat.handling = step.handling
 			r.leave(repeat)
 		}
 	}
@@ -59,6 +60,9 @@ func (r *Replay) iterate(repeat *Step, op *Operation, number int, state []byte) 
 		step.block.main.parent = repeat.owner
 		if previous := repeat.lastMain; previous != nil {
 			step.lastMain.held, step.lastMain.inherited = previous.held, previous.inherited
+			if step.lastMain.consumer = previous.consumer; len(previous.wakeups) > 0 {
+				step.handling, step.lastMain.handling = previous.handling, previous.handling
+			}
 		}
 		repeat.lastMain = step.lastMain
 	}
@@ -68,6 +72,7 @@ func (r *Replay) iterate(repeat *Step, op *Operation, number int, state []byte) 
 func (r *Replay) onOutcome(co *coroutine, outcome Outcome) {
 	step := co.block
 	step.block.coroutines.delete(co)
+	co.passOnHandling()
 	switch {
 	case outcome.IsPanic:
 		// It replaces the report of a deferred call that has used the Flow meanwhile.

@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"strconv"
@@ -48,6 +49,9 @@ type coroutine struct {
 	handling      *handling
 	// receipts has the signals whose handling it has not finished. It may share the slice.
 	receipts []*receipt
+	consumer
+	// cancelled has the waits whose handlers it has cancelled since it last blocked.
+	cancelled []string
 	// received counts its signals.
 	received int64
 	// hasActed and signals describe it and the coroutines that it has started.
@@ -67,14 +71,15 @@ type coroutine struct {
 func (r *Replay) spawn(block *Step, future *Future, code Code) *coroutine {
 	co := &coroutine{
 		replay: r, id: lastCoroutineID.Add(1), code: code, block: block, parent: r.current, future: future,
-		path: block.key,
+		path: block.key, consumer: consumer{checked: len(r.receiptLog)},
 	}
 	if future != nil && r.definition.HasSignals {
 		co.parent.children++
 		co.path = Hash(co.parent.path + "/" + strconv.Itoa(co.parent.children))
 	}
 	if r.current != nil {
-		co.handling, co.receipts, co.inherited = r.current.handling, r.current.receipts, r.current.held
+		co.handling, co.receipts, co.inherited = r.current.handling, r.current.allReceipts(), r.current.held
+		co.hasSlept = r.current.hasSlept && !r.current.isMain()
 	} else {
 		co.handling, co.receipts = block.handling, block.receipts
 	}
@@ -114,6 +119,9 @@ func (r *Replay) runCoroutines() {
 		}
 		r.hasProgressed = r.hasProgressed || !r.conditional.has(co) || co.isKilled
 		r.switchTo(co)
+		if !co.isKilled && !r.conditional.has(co) {
+			r.noteCauses(co)
+		}
 	}
 }
 
@@ -154,6 +162,7 @@ var exitFault = &Fault{Code: "UNHANDLED_ERROR", Message: "the code called runtim
 
 // yield passes the turn back, and returns when the coroutine is woken.
 func (co *coroutine) yield() {
+	co.cancelled = nil
 	co.replay.yielded <- struct{}{}
 	<-co.resume
 	co.exitIfStopped()
@@ -239,9 +248,20 @@ func (r *Replay) onDeferredStep(source string) {
 // WaitUntil blocks until the condition holds. It is evaluated whenever other code has run.
 func (r *Replay) WaitUntil(condition func() bool) {
 	co, source := r.enter(forStep)
-	if co == nil || condition() {
+	if co == nil {
 		return
 	}
+	var at place
+	if r.definition.HasSignals {
+		at = currentPlace()
+		co.firstPlace = cmp.Or(co.firstPlace, at)
+	}
+	if condition() {
+		co.onPass(at)
+		return
+	}
+	co.onBlock(at)
+	since := r.turn
 	r.lastCondition = source
 	r.conditional.add(co)
 	for co.yield(); !condition(); {
@@ -249,6 +269,7 @@ func (r *Replay) WaitUntil(condition func() bool) {
 	}
 	r.conditional.delete(co)
 	r.hasProgressed = true
+	co.onWake(at, since)
 	if co.isMain() {
 		r.turnSignals.markHandled()
 		if r.script != nil {

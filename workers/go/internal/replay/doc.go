@@ -20,6 +20,7 @@
 //	transcript.go           the copy of the journal for that replay
 //	returned.go             the signals that later replays omit
 //	unfinished.go           signals whose handling the end of a block stops
+//	wakeup.go               signals that code takes on in WaitUntil
 //	held.go, helpers.go     signals that background code has received
 //	unused.go, trial.go     trials that show which of those have had no effect
 //	inserted.go             the place of a late step's result

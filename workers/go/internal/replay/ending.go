@@ -37,8 +37,10 @@ func (co *coroutine) isInHandler() bool {
 type handling struct {
 	// listener has received the signal.
 	listener *coroutine
-	steps    int64
-	sleeps   map[string]int64
+	// isOfConsumer means that the listener has woken this code, whose queue any listener may fill.
+	isOfConsumer bool
+	steps        int64
+	sleeps       map[string]int64
 	// excess is the number of further signals without which it counts as an endless poll.
 	excess int64
 }
@@ -55,7 +57,11 @@ func (h *handling) onDelivery(step *Step) {
 }
 
 func (h *handling) isEndless(step *Step) bool {
-	return h.excessAt(step) > max(h.listener.received-1, 0)
+	received := h.listener.received
+	if h.isOfConsumer {
+		received = h.listener.replay.received
+	}
+	return h.excessAt(step) > max(received-1, 0)
 }
 
 func (h *handling) excessAt(step *Step) int64 {
@@ -112,6 +118,7 @@ func (r *Replay) onRead(co *coroutine, f *Future) {
 		return
 	}
 	co.receive(f)
+	co.takeWakeups(f)
 	r.noteReceived(f)
 	if f.co != nil {
 		if f.co.handling != nil && f.co.handling.listener.descendsFrom(f.co) {
@@ -124,11 +131,15 @@ func (r *Replay) onRead(co *coroutine, f *Future) {
 	if step == nil {
 		return
 	}
+	if f.isSleep() && !f.isSelected && !slices.ContainsFunc(co.wakeups, (*wakeup).isInBackground) {
+		co.hasSlept = true
+	}
 	// A block that begins in an ending one gets no signal.
 	if step.spec.Kind == Await || r.hasWaits(step) && !(r.isEnding(step) && co.handling != nil) {
 		co.handling = &handling{listener: co}
 		if !f.hasFailed() {
 			co.received++
+			r.received++
 		}
 	}
 }
@@ -208,6 +219,8 @@ func (r *Replay) isBusy(step, ending *Step) bool {
 		return false
 	case step.block != nil && step.block.open.len() > 0:
 		return slices.ContainsFunc(step.block.open.sorted(), func(inner *Step) bool { return r.isBusy(inner, ending) })
+	case step.block != nil && step.block.main != nil && !step.block.main.isDone: // It has no step to wait for.
+		return false
 	case step.block == nil && r.hasWaits(step):
 		return true
 	}

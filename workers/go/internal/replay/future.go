@@ -248,6 +248,7 @@ func (f *Future) Cancel() {
 	if f.race != nil && f.race.finished == 0 && !f.race.isCancelled {
 		co.misuse("the code at %s cancels %s, which is a branch of a race; cancel the race", source, f)
 	}
+	co.noteCancel(f)
 	f.cancel()
 	co.exitIfStopped()
 }

@@ -86,6 +86,13 @@ type Replay struct {
 	isSignalTurn  bool
 	hasProgressed bool
 	yielded       chan struct{}
+	// causes has the signals of the code that has run in this turn.
+	causes set[*receipt]
+	// receiptLog has the signals that may be in the backlog of a consumer, in the order in which code has read them.
+	receiptLog []*receipt
+	hasWakeups bool
+	// received counts the signals of all coroutines.
+	received int64
 	// clock orders the creation and the completion of futures.
 	clock int
 	// creators have futures that may be unstarted.
@@ -286,6 +293,7 @@ func (r *Replay) runTurns() {
 func (r *Replay) runTurn() {
 	r.monitor.beginTurn(r.options.MaxTurn)
 	r.isRepeatedTurn = !r.journal.isReplayed() || r.rewinds.isCatchingUp
+	clear(r.causes.order)
 	if r.turn++; r.turn == 1 {
 		r.enterBlock(r.root, func() Outcome { return r.definition.Main(r) })
 	} else {

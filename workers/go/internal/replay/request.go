@@ -65,7 +65,7 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 	step := newStep(key, op.Spec, parent)
 	step.origin, step.cause = request, co.cause()
 	step.name, step.was, step.body, step.owner, step.handling = op.Name, op.Was, op.Body, co, co.handling
-	step.receipts, step.isOfHandler = co.receipts, co.isInHandler()
+	step.receipts, step.isOfHandler = co.allReceipts(), co.isInHandler()
 	record := r.journal.take(key)
 	if record != nil && op.FormerDigest != "" && op.FormerDigest == record.Spec.Digest {
 		step.spec.Digest = op.FormerDigest

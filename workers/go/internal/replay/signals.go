@@ -30,6 +30,9 @@ func (r *Replay) noteRequest(step *Step) {
 		note(&co.hasActed, &co.signals)
 	}
 	step.owner.noteStep(&step.spec)
+	for _, it := range step.receipts {
+		it.hasEffect = it.hasEffect || kind.isEffect() && step.owner.descendsFrom(it.receiver)
+	}
 	if kind == Await {
 		r.noteWait(step.key)
 	}

@@ -17,6 +17,10 @@ type receipt struct {
 	receiver     *coroutine
 	// isFollowed means that the receiver has waited for that signal again.
 	isFollowed bool
+	// hasEffect means that the receiver, or code that it has started, has begun an effect for it.
+	hasEffect bool
+	// turn is that in which code has first read it, and index the length of the receipt log before that.
+	turn, index int
 }
 
 // noteFinishedWait indexes a wait by the blocks and branches around it, for a replay that does not enter them.
@@ -79,17 +83,22 @@ func (co *coroutine) receive(f *Future) {
 		co.finishHandling([]string{it.signal})
 	}
 	for _, it := range received {
+		if it.receiver == nil {
+			co.replay.logReceipt(it, co)
+		}
 		it.receiver = co
 		co.receipts = append(slices.Clip(co.receipts), it)
 	}
 }
 
-// finishHandling drops the receipts of a coroutine that is back at the wait for one of them.
+// finishHandling drops the receipts of a coroutine that is back at the wait for one of them, and the
+// wakeups that have followed that one.
 func (co *coroutine) finishHandling(awaited []string) {
 	for _, it := range co.receipts {
 		if slices.Contains(awaited, it.signal) {
 			it.isFollowed = it.isFollowed || it.receiver == co
 			co.receipts = nil
+			co.wakeups = filter(co.wakeups, func(w *wakeup) bool { return w.turn < it.turn })
 		}
 	}
 }
@@ -117,26 +126,52 @@ func signalsOf(futures []*Future) (names []string) {
 	return names
 }
 
-// unfinishedIn returns the waits whose signals the code inside a block still handles.
-func unfinishedIn(step, ending *Step) (waits []string) {
+// coroutinesIn returns the code that still runs inside a block.
+func coroutinesIn(step *Step) []*coroutine {
 	if step.block == nil || step.isOver() {
 		return nil
 	}
-	for _, co := range step.block.coroutines.sorted() {
-		awaited := signalsOf(co.awaited)
-		co.finishHandling(awaited)
-		for _, it := range co.receipts {
-			// What the ending code has started for its own signal is a background loop, unless it dispatches signals.
-			isLoop := it.receiver == ending.block.main && (!it.isFollowed || len(awaited) > 0)
-			if it.receiver.block.isInside(ending) && !isLoop && co.handles(it) {
-				waits = append(waits, it.wait)
+	all := step.block.coroutines.sorted()
+	for _, inner := range step.block.open.sorted() {
+		all = append(all, coroutinesIn(inner)...)
+	}
+	return all
+}
+
+// unfinished returns the signals of an ending block that the coroutine still handles.
+func (co *coroutine) unfinished(ending *Step) []*receipt {
+	awaited := signalsOf(co.awaited)
+	co.finishHandling(awaited)
+	receipts := filter(co.receipts, func(it *receipt) bool {
+		return co.handles(it) && (it.receiver != ending.block.main || len(awaited) == 0)
+	})
+	for _, w := range co.wakeups {
+		receipts = append(receipts, w.withBacklog(co.replay.receiptLog)...)
+	}
+	// What the ending code has started for its own signal is a background loop, unless it dispatches signals.
+	return filter(receipts, func(it *receipt) bool {
+		return it.receiver.block.isInside(ending) && (it.receiver != ending.block.main || it.isFollowed)
+	})
+}
+
+// noteCancel remembers the signals whose handling the code of a block is about to cancel. The end lists them if the
+// code returns before it blocks again. That is the mark of a deferred Cancel, which the stack does not show.
+func (co *coroutine) noteCancel(f *Future) {
+	hasCode := f.co != nil || f.step != nil && f.step.block != nil
+	if !co.replay.definition.HasSignals || co.future != nil || !hasCode || f.finished > 0 || f.isCancelled {
+		return
+	}
+	isStopped := func(other *coroutine) bool {
+		return f.co != nil && other.descendsFrom(f.co) || f.step != nil && other.block.isInside(f.step)
+	}
+	for _, handler := range filter(coroutinesIn(co.block), isStopped) {
+		for _, it := range handler.unfinished(co.block) {
+			// The node returns or lists the signals that a stopped block has taken itself.
+			if it.receiver.block == co.block || !isStopped(it.receiver) {
+				co.cancelled = append(co.cancelled, it.wait)
 			}
 		}
 	}
-	for _, inner := range step.block.open.sorted() {
-		waits = append(waits, unfinishedIn(inner, ending)...)
-	}
-	return waits
 }
 
 // handles is false for code that the receiver has given up, or that only waits on its behalf.
@@ -163,7 +198,16 @@ func (r *Replay) listUnfinished(ending *Step) {
 	if r.isTrial || ending.isPast {
 		return
 	}
-	for _, wait := range slices.Sorted(slices.Values(unfinishedIn(ending, ending))) {
+	var waits []string
+	if !ending.isOver() {
+		waits = ending.block.main.cancelled
+	}
+	for _, co := range coroutinesIn(ending) {
+		for _, it := range co.unfinished(ending) {
+			waits = append(waits, it.wait)
+		}
+	}
+	for _, wait := range slices.Sorted(slices.Values(waits)) {
 		if r.markListed(wait) {
 			step, entry := r.ownStep(ending.key, unhandledSignal, Value, wait)
 			r.push(newStep(step.key, step.spec, ending), entry)

@@ -111,6 +111,10 @@ func (r *Replay) unfinished(step, ending *Step) string {
 		return ""
 	case kind.isSleep() && len(step.future.waiters) == 0: // No code follows it.
 		return ""
+	case step.owner != nil && !step.owner.isMain():
+		return fmt.Sprintf("%s is unfinished when %s returns; wait for its orbit.Go with Get, or with WaitUntil until "+
+			"it is idle; use Cancel only for a poll, because it stops the code even between two steps",
+			step, ending.key)
 	}
 	return fmt.Sprintf("%s is unfinished when %s returns; wait for it with Get, or stop it with Cancel",
 		step, ending.key)

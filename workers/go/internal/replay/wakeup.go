@@ -1,0 +1,211 @@
+package replay
+
+import (
+	"hash/maphash"
+	"runtime"
+	"slices"
+)
+
+// Code that a handler wakes in WaitUntil also handles that signal, like the consumer of a queue. It is idle when it
+// blocks in that WaitUntil again. Until then it may be at any signal of its backlog.
+
+// place identifies a call of WaitUntil by its whole stack, because a queue and a lock may share a helper function.
+type place uint64
+
+var placeSeed = maphash.MakeSeed()
+
+func currentPlace() place {
+	var stack [64]uintptr
+	runtime.Callers(2, stack[:])
+	return place(maphash.Comparable(placeSeed, stack))
+}
+
+// wakeup is the handling that a coroutine has taken on in a WaitUntil.
+type wakeup struct {
+	place    place
+	receipts []*receipt
+	turn     int
+	// previous is the handling that the coroutine had before.
+	previous *handling
+	// passed is the length of the receipt log when the code last found the condition true without blocking.
+	passed int
+	// drained has, by signal, the length of the receipt log when the code was last idle in a later WaitUntil.
+	drained map[string]int
+}
+
+// consumer is the part of a coroutine that the next iteration of a repeat continues.
+type consumer struct {
+	// wakeups has the unfinished ones, oldest first.
+	wakeups    []*wakeup
+	firstPlace place
+	// checked is the length of the receipt log at its start, or when it was last at firstPlace.
+	checked int
+	// hasSlept means that it has slept on its own, as a poll does, and no listener has woken it since.
+	hasSlept bool
+}
+
+// logReceipt omits the signals of the main code until a backlog can have them, so that a long loop keeps none.
+func (r *Replay) logReceipt(it *receipt, receiver *coroutine) {
+	it.turn, it.index = r.turn, len(r.receiptLog)
+	if r.hasWakeups || !receiver.isMain() {
+		r.receiptLog = append(r.receiptLog, it)
+	}
+}
+
+// allReceipts adds the signals of its wakeups to those that it has received or inherited.
+func (co *coroutine) allReceipts() []*receipt {
+	all := co.receipts
+	for _, w := range co.wakeups {
+		all = slices.Concat(all, w.receipts)
+	}
+	return all
+}
+
+// noteCauses records the signals of code that has run in this turn, and so may have made a condition true.
+func (r *Replay) noteCauses(co *coroutine) {
+	for _, it := range co.allReceipts() {
+		r.causes.add(it)
+	}
+}
+
+func (it *receipt) isInBackground() bool { return !it.receiver.isMain() }
+func (w *wakeup) isInBackground() bool   { return w.receipts[0].isInBackground() }
+
+// hasOwnWork is true for a poll and for a handler. They may wait for a lock, which passes on no signal.
+func (co *coroutine) hasOwnWork() bool {
+	return co.hasSlept || slices.ContainsFunc(co.receipts, (*receipt).isInBackground)
+}
+
+// onPass runs when a condition is true at once. A consumer that was busy may then take a signal that never woke it.
+func (co *coroutine) onPass(at place) {
+	log := co.replay.receiptLog
+	for owner := co; owner != nil; owner = owner.parent {
+		for _, w := range owner.wakeups {
+			if w.place == at {
+				w.passed = len(log)
+			}
+		}
+	}
+	if at != co.firstPlace {
+		return
+	}
+	if !co.hasSlept && !slices.ContainsFunc(co.allReceipts(), (*receipt).isInBackground) {
+		isQueued := func(it *receipt) bool { return it.isInBackground() && !it.hasEffect }
+		co.takeOn(at, filter(log[co.checked:], isQueued))
+	}
+	co.checked = len(log)
+}
+
+// onBlock finishes the wakeup at this place and all later ones, also in the code that has started this coroutine.
+func (co *coroutine) onBlock(at place) {
+	co.replay.noteCauses(co)
+	for owner := co; owner != nil; owner = owner.parent {
+		index := slices.IndexFunc(owner.wakeups, func(w *wakeup) bool { return w.place == at })
+		if index < 0 {
+			continue
+		}
+		finished := owner.wakeups[index]
+		for _, w := range owner.wakeups[:index] {
+			for _, it := range finished.receipts {
+				w.drained[it.signal] = len(co.replay.receiptLog)
+			}
+		}
+		owner.wakeups = owner.wakeups[:index:index]
+		isOlder := func(it *receipt) bool { return it.turn <= finished.turn && !slices.Contains(finished.receipts, it) }
+		for heir := co; heir != owner.parent; heir = heir.parent {
+			heir.receipts, heir.handling = filter(heir.receipts, isOlder), finished.previous
+		}
+	}
+}
+
+// passOnHandling runs when the code of a block has ended after a wakeup. An end then waits for the block's result.
+func (co *coroutine) passOnHandling() {
+	if co.future == nil && len(co.wakeups) > 0 && co.block.parent != nil {
+		if co.block.handling = co.handling; co.block.parent.spec.Kind == Race {
+			co.block.parent.handling = co.handling
+		}
+	}
+}
+
+// onWake runs when a condition has become true, for which the code has waited since this turn.
+func (co *coroutine) onWake(at place, since int) {
+	causes := co.replay.causes.sorted()
+	if co.hasOwnWork() {
+		causes = filter(causes, func(it *receipt) bool { return it.turn > since })
+	}
+	co.takeOn(at, causes)
+	if at == co.firstPlace {
+		co.checked = len(co.replay.receiptLog)
+	}
+}
+
+// takeWakeups runs when the code reads a result, because a helper or a block may have waited on its behalf.
+func (co *coroutine) takeWakeups(f *Future) {
+	for f.Kind() == Race && f.result.Winner >= 0 {
+		f = f.op.Branches[f.result.Winner]
+	}
+	helper := f.co
+	if f.step != nil {
+		helper = f.step.lastMain
+	}
+	if helper == nil {
+		return
+	}
+	for _, w := range helper.wakeups {
+		co.takeOn(w.place, w.receipts)
+	}
+}
+
+// takeOn begins a wakeup. The code of a block takes on no signal of its own listeners, because it ends that block.
+func (co *coroutine) takeOn(at place, receipts []*receipt) {
+	own := co.allReceipts()
+	for _, w := range co.wakeups {
+		if w.place == at && w.isInBackground() {
+			w.passed = len(co.replay.receiptLog)
+			return
+		}
+	}
+	receipts = filter(receipts, func(it *receipt) bool {
+		isOwnListener := co.future == nil && it.receiver.block.isInside(co.block)
+		return !isOwnListener && it.receiver != co && !slices.Contains(own, it)
+	})
+	if background := filter(receipts, (*receipt).isInBackground); len(background) > 0 {
+		receipts = background
+	} else if len(receipts) == 0 || len(own) > len(co.receipts) {
+		return
+	}
+	w := &wakeup{place: at, receipts: receipts, turn: co.replay.turn, previous: co.handling, drained: map[string]int{}}
+	co.wakeups, co.replay.hasWakeups = append(slices.Clip(co.wakeups), w), true
+	co.hasSlept = co.hasSlept && !w.isInBackground()
+	if newest := receipts[len(receipts)-1]; newest.isInBackground() || !co.hasOwnWork() {
+		co.handling = &handling{listener: newest.receiver, isOfConsumer: true}
+	}
+}
+
+// withBacklog returns the signals of a wakeup, and the later ones that may be in the same queue. Those of another
+// listener count only if the code has taken a further item since, and that listener has begun no effect for them.
+func (w *wakeup) withBacklog(log []*receipt) []*receipt {
+	all := slices.Clone(w.receipts)
+	first := slices.MinFunc(all, func(a, b *receipt) int { return a.index - b.index })
+	for _, later := range log[first.index:] {
+		isOfSameListener := slices.ContainsFunc(w.receipts, func(it *receipt) bool {
+			return it.signal == later.signal || it.receiver == later.receiver && it.isInBackground()
+		})
+		mayBeTaken := later.index < w.passed && later.index >= w.drained[later.signal] &&
+			later.isInBackground() && !later.hasEffect
+		if isOfSameListener || mayBeTaken {
+			all = append(all, later)
+		}
+	}
+	return all
+}
+
+// filter returns a new slice with the matching items.
+func filter[T any](items []T, matches func(T) bool) (matching []T) {
+	for _, it := range items {
+		if matches(it) {
+			matching = append(matching, it)
+		}
+	}
+	return matching
+}
