@@ -36,8 +36,8 @@ type checker struct {
 	declarations map[*types.Func]*ast.FuncDecl
 	checked      map[*ast.BlockStmt]bool
 	accepted     map[line]bool
-	// hasIsolatedBlocks means that the package promises that its blocks change no outer variable.
-	hasIsolatedBlocks bool
+	// isolation has the blocks that promise to change no outer variable.
+	isolation *isolation
 }
 
 type line struct {
@@ -51,13 +51,10 @@ func run(pass *analysis.Pass) (any, error) {
 	}
 	c := &checker{
 		Pass: pass, declarations: map[*types.Func]*ast.FuncDecl{}, checked: map[*ast.BlockStmt]bool{},
-		accepted: map[line]bool{},
+		accepted: map[line]bool{}, isolation: findIsolation(pass.TypesInfo, pass.Files),
 	}
 	for _, file := range pass.Files {
 		c.index(file)
-	}
-	for _, object := range pass.TypesInfo.Uses {
-		c.hasIsolatedBlocks = c.hasIsolatedBlocks || nameOf(object) == sdk+".IsolatedBlocks"
 	}
 	for _, file := range pass.Files {
 		for node := range ast.Preorder(file) {

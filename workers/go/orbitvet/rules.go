@@ -131,7 +131,7 @@ func (c *checker) checkCall(call *ast.CallExpr, parent ast.Node) {
 		}
 	case sdk + ".Scope", sdk + ".Repeat":
 		for _, argument := range call.Args {
-			if body, ok := argument.(*ast.FuncLit); ok && c.hasIsolatedBlocks {
+			if body, ok := argument.(*ast.FuncLit); ok && c.isolation.has(body) {
 				c.checkOuterWrites(body)
 			}
 		}

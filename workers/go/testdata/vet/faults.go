@@ -87,6 +87,18 @@ func register(worker *orbit.Worker) {
 			return state, n == 3, nil
 		}).Get()
 	}, orbit.IsolatedBlocks())
+	isolated := func(f *orbit.Flow, total int) (int, error) { return addInScope(f, total) }
+	orbit.Function(worker, "isolated", "1.0.0", isolated, orbit.IsolatedBlocks())
+	orbit.Function(worker, "shared", "1.0.0", func(f *orbit.Flow, total int) (int, error) {
+		return orbit.Scope(f, "add", func(*orbit.Flow) (int, error) { total++; return total, nil }).Get()
+	})
+}
+
+func addInScope(f *orbit.Flow, total int) (int, error) {
+	return orbit.Scope(f, "add", func(*orbit.Flow) (int, error) {
+		total++ // want skips this change of total
+		return total, nil
+	}).Get()
 }
 
 func locks(f *orbit.Flow, mutex *sync.RWMutex, group *sync.WaitGroup, condition *sync.Cond) {
