@@ -142,7 +142,8 @@ async def test_only_the_unflushed_batch_of_a_listener_is_listed(play, take, sign
 
 
 @pytest.mark.parametrize(
-    ("signals", "count", "listed"), [("b1 b2 b3", 1, [2, 3]), ("b5 b5 b7", 1, [7]), ("b1 b2", 2, [])]
+    ("signals", "count", "listed"),
+    [("b1 b2 b3", 1, [2, 3]), ("b5 b5 b7", 1, [5, 7]), ("b5 b5 b5", 2, [5]), ("b1 b2", 2, [])],
 )
 async def test_entries_that_the_main_code_has_left_are_listed(play, signals, count, listed):
     async def scenario(ctx):

@@ -205,6 +205,16 @@ cases({
     `${TWO} job=3`,
     { result: 1, items: 2 },
   ],
+  "an entry that the main code has not worked off is listed although it equals the one before it": [
+    async (ctx) => {
+      const jobs = [];
+      void on(ctx, job, (item) => jobs.push(item));
+      await closed(ctx);
+      return await work(ctx, jobs[0]);
+    },
+    "job=1 job=1",
+    { result: 1, items: 1 },
+  ],
 });
 
 const take = async (ctx) => await next(ctx);

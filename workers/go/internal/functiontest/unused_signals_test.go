@@ -177,17 +177,20 @@ func TestAnExpiredTimerThatHasLostHidesNoPartialBatch(t *testing.T) {
 	}, "note=1 note=2 ping= idle@3", 0, "item@1 item@2"}})
 }
 
+func worksOffTwo(x *fixture, f *flow) int {
+	var queue []int
+	on(f, "item", note, func(_ *flow, n int) { queue = append(queue, n) })
+	gate(f)
+	for _, n := range queue[:min(len(queue), 2)] {
+		orbit.Step(f, "work", x.effect, fmt.Sprint(n)).Get()
+	}
+	return 0
+}
+
 func TestASignalThatOnlyReachesAVariableIsListed(t *testing.T) {
 	atEachEnd(t, map[string]endCase{
-		"rest of a queue": {func(x *fixture, f *flow) int {
-			var queue []int
-			on(f, "item", note, func(_ *flow, n int) { queue = append(queue, n) })
-			gate(f)
-			for _, n := range queue[:min(len(queue), 2)] {
-				orbit.Step(f, "work", x.effect, fmt.Sprint(n)).Get()
-			}
-			return 0
-		}, "note=1 note=2 note=3 note=2", 0, "item@3 item@4"},
+		"rest of a queue":           {worksOffTwo, "note=1 note=2 note=3 note=2", 0, "item@3 item@4"},
+		"equal payloads in a queue": {worksOffTwo, "note=5 note=5 note=5", 0, "item@3"},
 		"flag before the last step": {func(x *fixture, f *flow) int {
 			isStopped := false
 			on(f, "stop", note, func(*flow, int) { isStopped = true })

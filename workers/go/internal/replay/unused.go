@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 	"sort"
@@ -188,6 +189,11 @@ func (v *review) countRepeats(unused []*heldSignal, previous *heldSignal) (count
 	}
 	target, first := base.carrier(previous), base.carrier(unused[len(unused)-1])
 	if target == nil || first == nil || v.try(append(slices.Clip(unused), previous), nil).hasSameSteps {
+		return 0
+	}
+	// Only a different payload can show that the code ignores it. An equal one may be a second amount.
+	isEqual := target.result != nil && first.result != nil && bytes.Equal(target.result.Payload, first.result.Payload)
+	if isEqual && !isEmpty(previous.shortPayload) {
 		return 0
 	}
 	tested := map[string]bool{}

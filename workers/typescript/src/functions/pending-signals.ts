@@ -240,6 +240,8 @@ export class PendingSignals {
     if (namePath(wait.key) !== namePath(first.step.key) && (wait.spec.target ?? 0) !== first.step.spec.target) {
       return false;
     }
+    // Only a different payload can show that the code ignores it. An equal one may be a second amount.
+    if (hasPayload(first) && first.result.payload === wait.result?.payload) return false;
     const different = unused.find(({ result }) => result.payload !== wait.result?.payload);
     for (const { step, result } of new Set([first, different ?? first])) {
       const variation = { omitted: unused.flatMap(keysOf), moved: [wait.key], after: step.key, replacement: result };
@@ -308,11 +310,14 @@ function isAcknowledged({ publisher, step }: Signal): boolean {
 }
 
 /** True for a signal without a payload, after which the code waits again with a new time limit. */
-function isBeat({ step, result, waitTurn, timerTurn }: Signal): boolean {
-  if (waitTurn === undefined || waitTurn !== timerTurn) return false;
+function isBeat(signal: Signal): boolean {
+  return signal.waitTurn !== undefined && signal.waitTurn === signal.timerTurn && !hasPayload(signal);
+}
+
+function hasPayload({ step, result }: Signal): boolean {
   const output = parse(result.payload ?? "null");
   const payload = step.spec.kind === "race" ? (output as { value?: unknown }).value : output;
-  return typeof (payload ?? {}) === "object" && !Array.isArray(payload) && Object.keys(payload ?? {}).length === 0;
+  return typeof (payload ?? {}) !== "object" || Array.isArray(payload) || Object.keys(payload ?? {}).length > 0;
 }
 
 /** True if the helper has ended with the signal. A replay without it would not request a further step. */

@@ -53,8 +53,8 @@ class Receipt:
     turn: int
     # Set while it is the newest of its task, and may go back to the buffer.
     request: Request | None
-    # True if it has no payload, and has arrived before a time limit.
-    resets_timer: bool
+    has_payload: bool
+    has_time_limit: bool
     may_be_stored: bool
     is_plainly_stored: bool
     woken: list[Task] = field(default_factory=list)
@@ -90,7 +90,7 @@ class Receipt:
     @property
     def is_heartbeat(self) -> bool:
         """True for the signal of a watchdog."""
-        return self.resets_timer and self.has_led_to(("await", *BLOCKS))
+        return self.has_time_limit and not self.has_payload and self.has_led_to(("await", *BLOCKS))
 
     @property
     def is_kept_outside(self) -> bool:
@@ -221,7 +221,8 @@ class PendingSignals:
             task,
             self._replay.turn + 1,
             request if request.revocable_seq and not is_stored else None,
-            _has_time_limit(request) and _payload_of(request, result) in (None, {}),
+            has_payload=_payload_of(request, result) not in (None, {}),
+            has_time_limit=_has_time_limit(request),
             may_be_stored=is_stored,
             is_plainly_stored=is_stored,
         )

@@ -187,6 +187,9 @@ class _Trials:
         # After a listener's own effect, an equal payload begins the next batch.
         if unused[0] not in alike or not (previous.is_pending or previous.has_reached_main):
             return set()
+        # Only a different payload can show that the code ignores it. An equal one may be a second amount.
+        if previous.has_payload and record.payload == first.payload:
+            return set()
 
         def can_replace(payload: bytes) -> bool:
             changed = copy(record)
