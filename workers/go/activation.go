@@ -68,6 +68,8 @@ type activation struct {
 	// needsSlots means that inline steps are scheduled, and no limit or pause is known to hold them back.
 	needsSlots bool
 	shouldPark bool
+	// isRedelivered holds until the next entry. The function then parks when idle, or each crash would use up a dispatch.
+	isRedelivered bool
 
 	// bodies has the inline steps whose handlers have not returned. The value is false after a cancel.
 	bodies   map[*delivery]bool
@@ -95,6 +97,7 @@ func (h *functionHost) activate(fn *function, d *delivery, task *workerpb.Task) 
 		Path: replay.ParentOf(task.StepId), Input: task.Input, Seed: task.IdempotencyKey,
 		MaxPayloadBytes: min(l.payload, max(l.message/2, l.message-updateOverheadBytes)),
 	}
+	a.isRedelivered = task.Redelivery
 	d.owner, h.activations[a] = a, true
 	a.occupy(1)
 	if task.Redelivery || task.Attempt > 1 || !strings.HasSuffix(task.StepId, ".@1") {

@@ -163,6 +163,7 @@ func (a *activation) sendUpdate() {
 		request.FreeSlots = a.grantSlots(count)
 	}
 	if len(request.Entries) > 0 || request.FreeSlots > 0 {
+		a.isRedelivered = a.isRedelivered && len(request.Entries) == 0
 		a.update = request
 		a.request(request)
 	}
@@ -198,7 +199,7 @@ func (a *activation) waitOrPark() {
 	case canPark && a.isPaused && (a.shouldPark || isStopping):
 		a.leave("restart")
 		return
-	case canPark && !a.isPaused && (a.shouldPark || isStopping || r.OnlySleepsLong()):
+	case canPark && !a.isPaused && (a.shouldPark || isStopping || a.isRedelivered || r.OnlySleepsLong()):
 		a.leave("park")
 		return
 	case !canPark:

@@ -35,7 +35,7 @@ def crash_once(point):
         os.kill(os.getpid(), signal.SIGKILL)
 
 def update(session, request, respond):
-    if not request.entries:
+    if all(entry.action == "park" for entry in request.entries):
         return send_update(session, request, respond)
     commit = ", ".join(f"{entry.action} {entry.step.rpartition('.')[2]}".strip() for entry in request.entries)
     crash_once(f"before {commit}")
@@ -96,6 +96,39 @@ async def test_kill_before_and_after_each_commit_repeats_no_finished_step(app, s
     assert (sandbox.directory / "trace").read_text() == CRASH_TRACE
     assert len(set((sandbox.directory / "keys").read_text().splitlines())) == 3
     assert await result(app.client.execution(app.name)) == 6
+
+
+WAITING_WORKER = """
+import sys
+from orbit_sdk import Signal, Worker
+
+address, name = sys.argv[1:]
+worker, go = Worker(address, id=name, session_file="session"), Signal("go")
+
+@worker.function(name, uses=[go])
+async def code(_, ctx):
+    return await ctx.wait_for_signal("go", go)
+
+worker.run()
+"""
+
+
+async def test_idle_function_parks_after_a_crash_so_that_further_crashes_cannot_suspend_it(app, sandbox):
+    async def code(_, ctx):
+        raise NotImplementedError
+
+    await app.client.deploy(app.worker().function(app.name, uses=[GO])(code))
+    execution = await app.start()
+    command = [sys.executable, sandbox.write("worker.py", WAITING_WORKER), app.address, app.name]
+    env = {"PYTHONPATH": os.pathsep.join(map(os.path.abspath, sys.path))}
+    first = sandbox.spawn("worker", command, env)
+    await event(execution, "StepAdded", "main.go@1")
+    first.kill()
+    first.wait(TIMEOUT)
+    sandbox.spawn("worker", command, env)
+    await event(execution, "StepSucceeded", "main.@1")
+    await execution.signal("go", 1)
+    assert await result(execution) == 1
 
 
 async def test_shutdown_at_each_step_repeats_no_body(app):

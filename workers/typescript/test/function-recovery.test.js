@@ -40,6 +40,19 @@ test("a worker that is killed in each step repeats no finished one, and check ru
   assert.deepEqual([ledger.map((line) => line[0]).join(""), new Set(ledger).size], ["112233", 3]);
 });
 
+test("an idle function parks after a crash, so that further crashes cannot suspend it", async (t) => {
+  await node.client.deploy(run([cli, "export", program]).stdout);
+  const execution = await node.client.start("process");
+  const first = launch(process.execPath, [program], optionsWith());
+  await eventOf(execution, "StepAdded", "main.round@1#2.wait@1");
+  await first.stop();
+  const second = launch(process.execPath, [program], optionsWith());
+  t.after(() => second.stop("SIGTERM"));
+  await eventOf(execution, "StepSucceeded", "main.@1");
+  await execution.signal("go");
+  assert.equal(await execution.result(), 4);
+});
+
 test("a worker that is killed before and after each commit repeats no finished step", async () => {
   await node.client.deploy(run([cli, "export", program]).stdout);
   const execution = await node.client.start("process");

@@ -24,6 +24,9 @@ import (
 // These variables make the test binary a worker.
 const victimAddress, victimFolder = "VICTIM_ADDRESS", "VICTIM_FOLDER"
 
+// onlyWaits is the input with which the victim's function returns the payload of a signal.
+const onlyWaits = 2
+
 // newVictim returns a worker whose bodies append "EFFECT STEP KEY" to a ledger in the folder.
 func newVictim(address, folder string) (*orbit.Worker, orbit.Dependency) {
 	logger := slog.New(slog.DiscardHandler)
@@ -41,7 +44,10 @@ func newVictim(address, folder string) (*orbit.Worker, orbit.Dependency) {
 	mail := orbit.HandleTask(worker, "victim.mail", "1.0.0", book)
 	undo := orbit.HandleTask(worker, "victim.undo", "1.0.0",
 		func(ctx context.Context, _ orbit.Compensation[string, int]) (int, error) { return book(ctx, "release") })
-	return worker, orbit.Function(worker, "victim", "1.0.0", func(f *flow, _ int) (int, error) {
+	return worker, orbit.Function(worker, "victim", "1.0.0", func(f *flow, input int) (int, error) {
+		if input == onlyWaits {
+			return orbit.Wait(f, "note", note).Get()
+		}
 		paid, _ := orbit.Step(f, "pay", book, "pay").Get()
 		orbit.Scope(f, "reserve", func(f *flow) (int, error) {
 			orbit.Step(f, "hold", book, "hold", orbit.Compensate(undo)).Get()
@@ -53,7 +59,7 @@ func newVictim(address, folder string) (*orbit.Worker, orbit.Dependency) {
 		}).Get()
 		last, err := orbit.All(f, orbit.Step(f, "ship", book, "ship"), orbit.Invoke(f, "mail", mail, "mail"))
 		return paid + packed + last[0] + last[1], err
-	}, orbit.Uses(mail, undo))
+	}, orbit.Uses(mail, undo, note))
 }
 
 func runVictim(address string) {
@@ -179,4 +185,18 @@ func TestAWorkerThatIsKilledAtEachCommitRepeatsNoFinishedStep(t *testing.T) {
 	if t.Logf("killed the worker at %d commits", commit-1); commit < 10 {
 		t.Error("the relay has missed commits")
 	}
+}
+
+func TestAnIdleFunctionParksAfterACrashSoThatFurtherCrashesCannotSuspendIt(t *testing.T) {
+	x := newFixture(t)
+	x.name = "victim"
+	_, function := newVictim("", "")
+	check(t, node.Client.DeployFunction(t.Context(), function))
+	folder := t.TempDir()
+	r := x.start(onlyWaits)
+	runUntilCommit(t, r, folder, 2) // The dispatch, and the wait.
+	x.serve(newVictim(node.Address, folder))
+	r.await("StepSucceeded", "main.@1")
+	r.send("note", 7)
+	r.wantResult(7)
 }

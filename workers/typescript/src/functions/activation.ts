@@ -53,6 +53,8 @@ export class Activation implements Runnable {
   /** Inline steps are scheduled, and no limit or pause is known to hold them back. */
   #needsSlots = false;
   #shouldPark = false;
+  /** True from a redelivery until the next entry. It then parks when idle, or each crash would use up a dispatch. */
+  #isRedelivered: boolean;
   /** Inline steps whose outcome is not reported, by token. */
   readonly #bodies = new Map<string, Step>();
   readonly #outcomes: [token: string, step: Step, outcome: Outcome][] = [];
@@ -64,6 +66,7 @@ export class Activation implements Runnable {
     readonly task: ActivationTask,
   ) {
     this.id = task.id;
+    this.#isRedelivered = task.isRedelivered;
     if (task.hasJournal) this.#request({ journalAfter: "", buildId: host.options.buildId });
     else this.#start();
     host.wake(this);
@@ -226,6 +229,7 @@ export class Activation implements Runnable {
     const isPrefetch = count === 1 && !this.#isStalled && !replay.open.hasTimedBodies && this.host.mayPrefetch(this);
     const freeSlots = isPrefetch ? 1 : this.host.grantSlots(this, this.#isStalled ? 0 : count);
     if (entries.length === 0 && freeSlots === 0) return;
+    if (entries.length > 0) this.#isRedelivered = false;
     const hasMoreEntries = entries.length < replay.entries.length;
     const waitMs = this.#isStalled ? POLL_MS : 0;
     this.#update = this.#request({ entries, hasMoreEntries, freeSlots, isPrefetch, only, waitMs });
@@ -235,7 +239,8 @@ export class Activation implements Runnable {
     const isIdle = this.#bodies.size === 0 && (this.#isStalled || (!this.#update && !this.#needsSlots));
     // A function with a scheduled inline step would be activated again at once.
     const canPark = isIdle && (this.#isStalled || (!replay.hasEnded && (!this.#hasReadySteps || this.host.isStopping)));
-    if (canPark && (this.#shouldPark || this.host.isStopping || (!this.#isStalled && replay.open.areLongSleeps))) {
+    const parksAtOnce = !this.#isStalled && (this.#isRedelivered || replay.open.areLongSleeps);
+    if (canPark && (this.#shouldPark || this.host.isStopping || parksAtOnce)) {
       return this.#leave(this.#isStalled ? "restart" : "park");
     }
     if (canPark) this.host.markIdle(this);

@@ -83,6 +83,7 @@ export interface ActivationTask extends Invocation {
   /** `name()@version`. */
   contract: string;
   attempt: number;
+  isRedelivered: boolean;
   hasJournal: boolean;
 }
 

@@ -44,6 +44,7 @@ export class FunctionUpdates {
       input: textOf(task.input),
       seed: task.idempotencyKey,
       attempt: task.attempt,
+      isRedelivered: task.redelivery,
       hasJournal: task.redelivery || task.attempt > 1 || !task.stepId.endsWith(".@1"),
       maxPayloadBytes: Math.min(payloadBytes, Math.max(messageBytes >> 1, messageBytes - OVERHEAD_BYTES)),
     });

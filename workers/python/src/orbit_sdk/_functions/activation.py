@@ -57,6 +57,8 @@ class Activation:
         # True if the last update applied nothing, as during a pause.
         self._is_stalled = False
         self._is_leaving = False
+        # True from a redelivery until the next entry. It then parks when idle, or each crash would use up a dispatch.
+        self._is_redelivered = job.task.redelivery
 
     @property
     def is_idle(self) -> bool:
@@ -138,7 +140,7 @@ class Activation:
         if replay.needs_restart and not (self._update or replay.outbox):
             self._leave_with("restart")
         elif (self._can_leave and self._session.stopping) or (
-            self.is_idle and replay.only_sleeps and not replay.outbox
+            self.is_idle and (replay.only_sleeps or self._is_redelivered) and not replay.outbox
         ):
             self.leave()
         elif not (self._bodies and replay.is_only_open(next(reversed(replay.open), ""))):
@@ -273,6 +275,7 @@ class Activation:
         wanted = min(len(replay.dispatchable()), MAX_TASKS) if wants_tasks else 0
         slots = self._runner.slots.reserve(self, wanted) if wanted else 0
         if entries or slots:
+            self._is_redelivered &= not entries
             has_more = len(entries) < len(replay.outbox) or replay.gate.has_next_wait
             wait_ms = WAIT_MS if self._is_stalled else 0
             self._update = self._send(entries=entries, has_more_entries=has_more, free_slots=slots, wait_ms=wait_ms)
