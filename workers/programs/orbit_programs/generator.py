@@ -44,7 +44,16 @@ BLOCKS = {
 # `orbit test` runs no body, and does not look into finished blocks.
 NODE_FORMS = (Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.OUTER_FLAG, Form.OUTER_TOTAL)
 # These have fixed places in the function's own body.
-PLACED_FORMS = (Form.GATE, Form.COUNT, Form.DEADLINE, Form.WATCH, *HOLDERS, *COLLECTORS, *LAST_LISTENERS)
+PLACED_FORMS = (
+    Form.GATE,
+    Form.COUNT,
+    Form.DEADLINE,
+    Form.WATCH,
+    Form.LISTEN_QUEUE,
+    *HOLDERS,
+    *COLLECTORS,
+    *LAST_LISTENERS,
+)
 COMMON_FORMS = (Form.STEP, Form.STEP, Form.CALL, Form.SCOPE, Form.PUBLISH)
 
 
@@ -52,8 +61,8 @@ def generate(seed: int, host: Host) -> Case:
     random = Random(f"{host} {seed}")
     generator = _Generator(random, host)
     case = _case(seed, host, generator, random)
-    # No edit concerns this statement.
-    return replace(case, program=generator.with_holder(case.program))
+    # No edit concerns these statements.
+    return replace(case, program=generator.with_consumer(generator.with_holder(case.program)))
 
 
 def _case(seed: int, host: Host, generator: _Generator, random: Random) -> Case:
@@ -121,6 +130,16 @@ class _Generator:
         if self._random.random() >= 0.3:
             return program
         return replace(program, body=(Statement(self._random.choice(HOLDERS), next(self._ids)), *program.body))
+
+    def with_consumer(self, program: Program) -> Program:
+        """Begins the body with a listener whose signals other code works off.
+
+        Elsewhere it can cause a needless open item: inside a block in TypeScript, and after a signal in Go.
+        """
+        if self._random.random() >= 0.08:
+            return program
+        consumer = Statement(Form.LISTEN_QUEUE, next(self._ids), (self._inner("H", 1), ()))
+        return replace(program, body=(consumer, *program.body))
 
     def with_watch(self, program: Program) -> tuple[Program, Edit]:
         """Begins the body with a read of what a timer changes later, and puts a late step before that read."""

@@ -182,7 +182,9 @@ class _Interpreter:
                     self._block(it.blocks[1], v, at)
             case Form.CANCEL_SCOPE | Form.CANCEL_STEP:
                 return self._cancel(it, v, at)
-            case Form.LISTEN | Form.LISTEN_LOCK | Form.LISTEN_CANCEL | Form.LISTEN_FAILURE | Form.LISTEN_BUG:
+            case Form.LISTEN | Form.LISTEN_LOCK | Form.LISTEN_QUEUE:
+                return self._listen(it, v, at)
+            case Form.LISTEN_CANCEL | Form.LISTEN_FAILURE | Form.LISTEN_BUG:
                 return self._listen(it, v, at)
             case Form.SPAWN:
                 self._unawaited += self._background(partial(self._block, it.blocks[0], v, at), Refund.MAY)
@@ -295,7 +297,7 @@ class _Interpreter:
                 self._block(it.blocks[0], note, f"{label}.{n}/")
             return 0
 
-        if it.form in (Form.LISTEN, Form.LISTEN_LOCK):
+        if it.form in (Form.LISTEN, Form.LISTEN_LOCK, Form.LISTEN_QUEUE):
             _, actions = self._branch(listen)
             _stop(actions[-1:], Refund.MAY)  # The report of a signal that has not arrived.
             self._handled += actions

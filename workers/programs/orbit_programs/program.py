@@ -72,6 +72,7 @@ class Form(StrEnum):
     CANCEL_STEP = auto()
     LISTEN = auto()
     LISTEN_LOCK = auto()
+    LISTEN_QUEUE = auto()
     LISTEN_CANCEL = auto()
     LISTEN_FAILURE = auto()
     LISTEN_BUG = auto()
@@ -107,7 +108,7 @@ PREFETCHES = tuple(form for form in Form if form.startswith("prefetch"))
 HOLDERS = (*PREFETCHES, Form.BATCH, Form.STORE, Form.QUEUE)
 """Background code that begins with the body, and can hold signals without an effect at its end. A batch reports only
 full groups of signals. The main code reports a stored signal, or the first of a queue, once."""
-LISTENERS = (Form.LISTEN, Form.LISTEN_LOCK, Form.LISTEN_CANCEL, Form.LISTEN_FAILURE, Form.LISTEN_BUG)
+LISTENERS = tuple(form for form in Form if form.startswith("listen"))
 CONCURRENT_FORMS = (Form.FAN_OUT, Form.AS_COMPLETED, Form.GATHER, Form.TASK_GROUP)
 REPEATED = (Form.LOOP, Form.REPEAT, Form.FAN_OUT, Form.AS_COMPLETED)
 OWN_SIGNALS = {
