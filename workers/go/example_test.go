@@ -123,6 +123,49 @@ func ExampleSelect() {
 	// Output: 300
 }
 
+func ExampleFlow_WaitUntil() {
+	request := orbit.SignalRef[string]("request")
+	send := func(execution *orbit.Execution) {
+		if err := execution.Signal(context.Background(), "request", "rent"); err != nil {
+			log.Panic(err)
+		}
+	}
+	show(func(worker *orbit.Worker) orbit.Dependency {
+		return orbit.Function(worker, "account", "1.0.0", func(f *orbit.Flow, _ any) (*[]string, error) {
+			var queue, booked []string
+			isBusy := false
+			transfer := func(f *orbit.Flow, purpose string) error {
+				isBusy = true
+				entry, err := orbit.Step(f, "book", shout, purpose).Get()
+				booked = append(booked, entry)
+				return err
+			}
+			orbit.Go(f, func(f *orbit.Flow) (struct{}, error) {
+				for {
+					next, err := orbit.Wait(f, "request", request).Get()
+					if err != nil {
+						return struct{}{}, err
+					}
+					queue = append(queue, next)
+				}
+			})
+			orbit.Go(f, func(f *orbit.Flow) (struct{}, error) {
+				for {
+					f.WaitUntil(func() bool { return len(queue) > 0 })
+					next := queue[0]
+					queue = queue[1:]
+					if err := transfer(f, next); err != nil {
+						return struct{}{}, err
+					}
+				}
+			})
+			f.WaitUntil(func() bool { return isBusy })
+			return &booked, nil // The return waits for the transfer.
+		}, orbit.Uses(request))
+	}, "account", nil, send)
+	// Output: [RENT]
+}
+
 func ExampleAll() {
 	show(func(worker *orbit.Worker) orbit.Dependency {
 		return orbit.Function(worker, "chorus", "1.0.0", func(f *orbit.Flow, words []string) ([]string, error) {

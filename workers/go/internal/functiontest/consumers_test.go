@@ -249,6 +249,20 @@ func TestADeferredCancelListsTheSignalWhoseHandlingItStops(t *testing.T) {
 	}
 }
 
+func TestADeferredCancelOfAListenerListsNoSignalOfTheMainCode(t *testing.T) {
+	endings(t, "listener", func(x *fixture, launch func(code) run, path string) {
+		r := launch(func(f *flow, _ int) (int, error) {
+			orbit.Wait(f, "open", proceed).Get()
+			defer on(f, "add", note, func(f *flow, _ int) { f.Sleep("clearing", time.Hour).Get() }).Cancel()
+			return orbit.Wait(f, "close", proceed).Get()
+		})
+		r.send("proceed", 1)
+		r.send("note", 1)
+		r.await("StepAdded", "clearing")
+		r.closeAndWant(path, "add@1")
+	})
+}
+
 func TestAPollTakesNoSignalWithTheLockOfAHandler(t *testing.T) {
 	endings(t, "Go", func(x *fixture, launch func(code) run, path string) {
 		r := launch(func(f *flow, _ int) (int, error) {

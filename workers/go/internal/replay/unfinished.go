@@ -142,8 +142,9 @@ func coroutinesIn(step *Step) []*coroutine {
 func (co *coroutine) unfinished(ending *Step) []*receipt {
 	awaited := signalsOf(co.awaited)
 	co.finishHandling(awaited)
+	isListener := len(awaited) > 0 || len(co.ownReceipts()) > 0
 	receipts := filter(co.receipts, func(it *receipt) bool {
-		return co.handles(it) && (it.receiver != ending.block.main || len(awaited) == 0)
+		return co.handles(it) && (it.receiver != ending.block.main || !isListener)
 	})
 	for _, w := range co.wakeups {
 		receipts = append(receipts, w.withBacklog(co.replay.receiptLog)...)
