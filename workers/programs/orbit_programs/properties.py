@@ -209,9 +209,11 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     concurrent = in_tasks | {it.id for it in statements if it.form in LISTENERS}
     received |= {payload for id, payload in valid if id in concurrent and payload in seen.open_items}
     received |= {payload for _, payload in valid if payload in seen.stranded_signals}
+    # Go cannot rule out that a closure has read the signal of a helper, and so does not give it back.
+    listable = {*LISTABLE_FORMS, *([Form.SELECT_HELPERS] if Form.CLOSURE in forms.values() else [])}
     for id, payload in valid:
         # A failure leaves the other tasks behind, and the end of their scope stops them.
-        may_be_listed = id in in_tasks or (forms[id] in LISTABLE_FORMS and payload not in used)
+        may_be_listed = id in in_tasks or (forms[id] in listable and payload not in used)
         if payload in seen.listed_signals and not may_be_listed:
             yield Violation(Kind.NEEDLESS_ITEM, f"statement {id} ({forms[id]}) has handled {payload}")
     if seen.accepted_signals == seen.buffered_signals + len(received) + malformed:
