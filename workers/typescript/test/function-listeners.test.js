@@ -199,7 +199,8 @@ for (const [isAlarming, items] of [
       if (isAlarming(beats)) await ctx.step("alarm", bank.charge, 1);
       return ctx.continueAsNew(null);
     };
-    const { result, execution } = await resume(t, code, "main.close@1", [ADD, ADD, ADD, CLOSE]);
+    const beats = [1, 2, 3].map((number) => [add, number]);
+    const { result, execution } = await resume(t, code, "main.close@1", [...beats, CLOSE]);
     assert.deepEqual([result, (await listed(execution)).length], [[], items]);
   });
 }
