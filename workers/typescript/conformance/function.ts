@@ -47,7 +47,8 @@ async function run(step: Instruction, log: string, ctx: Context): Promise<unknow
   switch (step.kind) {
     case "repeat":
       return ctx.repeat(step.name, 0, async (state) => {
-        await enter(`${step.name} ${state}`, { steps: step.steps, log }, ctx);
+        logger(log, `${step.name} ${state}`);
+        await interpret({ steps: step.steps, log }, ctx);
         return { done: state + 1 === ITERATIONS, value: state + 1 };
       });
     case "all":
@@ -58,7 +59,13 @@ async function run(step: Instruction, log: string, ctx: Context): Promise<unknow
       return payload;
     }
     case "race": {
-      const branches = step.steps.map(({ name, steps }) => [name, () => enter(name, { steps, log }, ctx)] as const);
+      const branches = step.steps.map(({ name, steps }) => {
+        const branch = (): Promise<unknown[]> => {
+          logger(log, name);
+          return interpret({ steps, log }, ctx);
+        };
+        return [name, branch] as const;
+      });
       return ctx.race(step.name, Object.fromEntries(branches));
     }
     case "cancel":
@@ -89,17 +96,15 @@ function request(step: Single, log: string, ctx: Context): StepPromise<unknown> 
       return ctx.step(step.name, body, step.input, { late: step.late });
     }
     case "scope":
-      return ctx.scope(step.name, () => enter(step.name, { steps: step.steps, log }, ctx));
+      return ctx.scope(step.name, () => {
+        logger(log, step.name);
+        return interpret({ steps: step.steps, log }, ctx);
+      });
     case "wait": {
       const options = { correlationKey: step.correlation_key, timeout: step.timeout_ms };
       return ctx.waitForSignal(step.name, step.correlation_key === undefined ? ping : keyedPing, options);
     }
   }
-}
-
-function enter(line: string, program: Program, ctx: Context): Promise<unknown[]> {
-  logger(program.log, line);
-  return interpret(program, ctx);
 }
 
 /** The SDK takes the call of any other outer function for a change of state, and would enter all finished blocks. */

@@ -130,7 +130,7 @@ export class PendingSignals {
 
   /** Precedes the entry that ends the block with this outcome. */
   *settle(block: Step, outcome: string): Search<void> {
-    const { transcript, options, listeners, unhandled, losers } = this.replay;
+    const { transcript, options, listeners, unhandled, losers, turn } = this.replay;
     const signals = signalsIn(block);
     const isCheap = !block.parent || (transcript.turns.length <= MAX_TURNS_FOR_BLOCK && !options.isSampled);
     const ending: Ending = { block, outcome, trialsLeft: isCheap ? MAX_TRIALS : 0, omitted: [] };
@@ -139,7 +139,9 @@ export class PendingSignals {
     for (const { step } of signals) step.parent!.block!.signals.clear();
     const listed: Signal[] = [];
     const returned: Signal[] = [];
-    for (const pending of this.#byReceiver(signals)) {
+    // A signal that has ended the block in its own turn needs no trial.
+    const hasEnded = ({ step, handling }: Signal): boolean => causes.has(step.key) && handling.turn === turn;
+    for (const pending of this.#byReceiver(signals).filter((it) => !hasEnded(it.at(-1)!))) {
       const unused = yield* this.#unused(ending, pending);
       const isReturnable = (unused ?? pending).every((it) => mayGoBack(it, block));
       let left: Signal[];
