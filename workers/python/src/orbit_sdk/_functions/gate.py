@@ -80,12 +80,14 @@ class Gate:
             key, request = pending.entry.step, pending.request
             is_inside = bool(delayed) and not delayed.isdisjoint([key, *blocks_around(key)])
             is_early = request and not obstacles.isdisjoint([*pending.follows, _call(request)])
-            if is_inside or is_early or (key in competing and is_busy):
+            # A cancel takes no signal. If it waited, the wait that replaces its step could take a newer one first.
+            is_competitor = request is not None and key in competing
+            if is_inside or is_early or (is_competitor and is_busy):
                 self.has_next_wait |= not (is_inside or is_early)
                 delayed.add(key)
                 self._queue.append(pending)
             else:
-                is_busy |= key in competing
+                is_busy |= is_competitor
                 self._outbox.append(pending.entry)
                 if request:
                     request.is_sent = True
