@@ -1,6 +1,7 @@
 """A signal of background code has had an effect, goes back to the buffer, or is listed: never none, and never two."""
 
 import asyncio
+import time
 from contextlib import suppress
 from dataclasses import dataclass, field
 from functools import partial
@@ -8,7 +9,7 @@ from functools import partial
 import pytest
 from function_support import buffered_again, event, unhandled
 from orbit_sdk import Done, Signal, StepFailed, api
-from orbit_sdk._functions import step_log
+from orbit_sdk._functions import step_log, unused_signals
 from orbit_sdk._functions.signal_trial import SignalTrial
 from test_function_listeners import CLOSE, on
 from test_function_signals import A, B
@@ -358,14 +359,90 @@ async def test_listener_acknowledges_with_a_publish(play, publishes, listed):
     assert await play(lambda ctx: is_unawaited(ctx, listen(ctx)), "b1 b2") == Outcome(listed=listed)
 
 
-async def test_without_a_trial_only_a_signal_that_is_stored_outside_is_handled(play, monkeypatch):
+async def test_without_a_trial_only_a_signal_that_is_stored_outside_is_handled(play, monkeypatch, caplog):
     async def scenario(ctx):
         items = []
         on(ctx, A, items.append)
         await is_unawaited(ctx, collect(ctx))
 
-    monkeypatch.setattr(step_log, "MAX_BYTES", 0)
+    monkeypatch.setattr(unused_signals, "MAX_TRIALS", 0)
     assert await play(scenario, "a1 b2 b3") == Outcome(listed=[2, 3])
+    assert "no trial can tell whether the signal of main." in caplog.text
+
+
+async def first_of_a_queue(ctx, work):
+    items = []
+    on(ctx, B, items.append)
+    await close(ctx)
+    first = items.pop(0)
+    await work()
+    return first
+
+
+async def test_stored_signals_are_listed_if_no_trial_reproduces_the_run(play):
+    async def scenario(ctx):
+        return await first_of_a_queue(ctx, ctx.now), time.monotonic_ns()
+
+    assert (await play(scenario, "b1 b2")).listed == [1, 2]
+
+
+@pytest.mark.parametrize("is_drained", [False, True])
+async def test_run_beyond_the_limit_of_the_log_gets_its_trial(app, is_drained):
+    async def code(_, ctx):
+        items = []
+        on(ctx, B, items.append)
+        await close(ctx)
+        for _ in range(5):
+            await ctx.step("scan", scan, 0)
+        return items if is_drained else items[:1]
+
+    def scan(_):
+        runs.append(None)
+        return "x" * 1_000_000
+
+    runs = []
+    await app.run_until("main.close@1", code, *USES)
+    for name, value in ("b", 1), ("b", 2), ("close", 0):
+        await app.execution.signal(name, value)
+    assert await app.resume(code, *USES) == ([1, 2] if is_drained else [1])
+    assert (await unhandled(app.execution), len(runs)) == ([] if is_drained else [2], 5)
+
+
+async def test_block_after_many_steps_gets_its_trial(app, either):
+    async def code(_, ctx):
+        await asyncio.gather(*(ctx.now() for _ in range(step_log.MAX_OUTER_STEPS + 1)))
+        return await ctx.scope("batch", partial(first_of_a_queue, ctx, ctx.now))
+
+    await app.run_until("main.batch@1.close@1", code, *USES)
+    for name, value in ("b", 1), ("b", 2), ("close", 0):
+        await app.execution.signal(name, value)
+    assert await app.resume(code, *USES, worker=either) == 1
+    assert await unhandled(app.execution) == [2]
+
+
+@pytest.mark.parametrize("late", ["run", "skip"])
+async def test_trial_passes_a_late_step_in_a_finished_block(app, late):
+    def release(is_new):
+        async def code(_, ctx):
+            async def pay():
+                if is_new:
+                    await ctx.step("check", double, 1, late=late)
+                paid.append(await ctx.step("pay", double, 2))
+
+            paid = []
+            await ctx.scope("pay", pay)
+            return await first_of_a_queue(ctx, ctx.now), paid
+
+        return code
+
+    def double(value: int) -> int:
+        return 2 * value
+
+    await app.run_until("main.close@1", release(False), *USES)
+    for name, value in ("b", 1), ("b", 2), ("close", 0):
+        await app.execution.signal(name, value)
+    assert await app.resume(release(True), *USES) == [1, [4]]
+    assert await unhandled(app.execution) == [2]
 
 
 async def test_signal_that_a_scope_stores_for_the_code_around_it_is_handled(play):
@@ -394,7 +471,7 @@ async def test_without_a_trial_a_helper_with_a_result_is_listed_although_it_sets
         status = {}
         await is_unawaited(ctx, prefetch())
 
-    monkeypatch.setattr(step_log, "MAX_BYTES", 0)
+    monkeypatch.setattr(unused_signals, "MAX_TRIALS", 0)
     assert await play(scenario, "b1") == Outcome(listed=[1])
 
 

@@ -423,17 +423,57 @@ async function watch(ctx) {
   await work(ctx, "alarm");
 }
 
-test("a run that is too long for a trial lists only what no code has stored or received", LIMIT, async (t) => {
+test("a run that is too long for a trial lists what no code has stored or received", LIMIT, async (t) => {
   const body = async (ctx) => {
-    const seen = [];
     void collect(ctx);
-    void on(ctx, tick, (item) => void seen.push(item));
     await Promise.race([(async () => ctx.waitForSignal("pause", pause))(), ctx.sleep("day", "1d")]);
     for (let part = 0; part < 5; part++) await ctx.step("load", () => "x".repeat(1 << 20));
     await closed(ctx);
   };
-  const { items } = await play(t, { end: "return" }, body, `${TWO} tick=1 pause close@1`);
+  const { items } = await play(t, { end: "return" }, body, `${TWO} pause close@1`);
   assert.equal(items, 2);
+});
+
+/** Takes the first job of a queue, and leaves the others. */
+async function firstOfQueue(ctx) {
+  const jobs = [];
+  void on(ctx, job, (item) => void jobs.push(item));
+  await closed(ctx);
+  return jobs.shift();
+}
+
+test("a run beyond the limit of the transcript gets its trial", LIMIT, async (t) => {
+  let loads = 0;
+  const load = () => "x".repeat(1 << 20) + loads++;
+  const body = async (ctx) => {
+    const first = await firstOfQueue(ctx);
+    for (let part = 0; part < 5; part++) await ctx.step("load", load);
+    return first;
+  };
+  for (const end of ["return", "continueAsNew"]) {
+    assert.deepEqual(await play(t, { end }, body, `${TWO} close@1`), { result: 1, items: 1, back: null });
+  }
+  assert.equal(loads, 10);
+});
+
+test("a block after many steps gets its trial", LIMIT, async (t) => {
+  const body = async (ctx) => {
+    await Promise.all(Array.from({ length: 201 }, () => ctx.sleep("pause", "1ms")));
+    return ctx.scope("batch", async () => {
+      const jobs = [];
+      void on(ctx, job, (item) => void jobs.push(item));
+      await closed(ctx);
+      return jobs.shift();
+    });
+  };
+  const outcome = await play(t, { end: "return" }, body, "job=1 job=2 batch@1.job@3");
+  assert.deepEqual(outcome, { result: 1, items: 1, back: null });
+});
+
+test("stored signals are listed if no trial reproduces the run", LIMIT, async (t) => {
+  let runs = 0;
+  const body = async (ctx) => [await firstOfQueue(ctx), runs++];
+  assert.equal((await play(t, { end: "return" }, body, `${TWO} close@1`)).items, 2);
 });
 
 test("the trials for the iterations of a long repeat are bounded", LIMIT, async (t) => {

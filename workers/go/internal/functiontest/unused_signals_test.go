@@ -375,17 +375,75 @@ func TestTheSignalOfAHelperThatCapturesNothingGoesBackAfterAnyBody(t *testing.T)
 	}
 }
 
-func TestWithoutATrialOnlyAListenerHandlesItsSignal(t *testing.T) {
-	x := newFixture(t)
-	x.runToEnd(endCase{func(_ *fixture, f *flow) int {
-		for range 6 {
-			orbit.Scope(f, "large", func(*flow) ([]byte, error) { return make([]byte, 600<<10), nil }).Get()
+// firstOfQueue takes the first note of a queue, and leaves the others.
+func firstOfQueue(f *flow, before func()) int {
+	var queue []int
+	on(f, "item", note, func(_ *flow, n int) { queue = append(queue, n) })
+	gate(f)
+	before()
+	return queue[0]
+}
+
+func TestARunBeyondTheLimitOfTheLogGetsItsTrial(t *testing.T) {
+	for _, end := range []string{"return", "continue"} {
+		var loads atomic.Int32
+		load := func(context.Context, int) ([]byte, error) {
+			loads.Add(1)
+			return make([]byte, 600<<10), nil
 		}
-		on(f, "flag", other, func(*flow, int) {})
-		orbit.Select(f, orbit.Go(f, threeItems), orbit.Wait(f, "gate", proceed))
-		return 0
-	}, "gate other=1 note=1 note=2 item@3", 0, "item@1 item@2"}, "continue")
-	contains(t, x.logged(), "no trial can tell whether the signal of main.flag@1")
+		newFixture(t).runToEnd(endCase{func(_ *fixture, f *flow) int {
+			return firstOfQueue(f, func() {
+				for range 6 {
+					orbit.Step(f, "load", load, 0).Get()
+				}
+			})
+		}, "note=1 note=2 item@3", 1, "item@2"}, end)
+		equal(t, loads.Load(), 6)
+	}
+}
+
+func afterManySteps(f *flow) {
+	for range 201 {
+		f.Sleep("pause", time.Millisecond).Get()
+	}
+}
+
+func TestABlockAfterManyStepsGetsItsTrial(t *testing.T) {
+	r := newFixture(t).launch(func(f *flow, _ int) (int, error) {
+		afterManySteps(f)
+		return orbit.Scope(f, "batch", func(f *flow) (int, error) { return firstOfQueue(f, func() {}), nil }).Get()
+	}, orbit.IsolatedBlocks())
+	r.play("note=1 note=2 item@3 proceed=0")
+	r.wantResult(1)
+	r.wantListed("main.batch@1.item@2")
+}
+
+func TestWithoutATrialOnlyAListenerHandlesItsSignal(t *testing.T) {
+	const rounds = 9
+	x := newFixture(t)
+	r := x.launch(func(f *flow, _ int) (int, error) {
+		afterManySteps(f)
+		return orbit.Repeat(f, "rounds", 0, func(f *flow, _, round int) (int, bool, error) {
+			flag := 0
+			on(f, "flag", other, func(_ *flow, n int) { flag = n })
+			orbit.Select(f, orbit.Go(f, threeItems), orbit.Wait(f, "gate", proceed))
+			return flag, round == rounds, nil
+		}).Get()
+	}, orbit.IsolatedBlocks(), orbit.Uses(other))
+	for round := 1; round < rounds; round++ {
+		r.play(fmt.Sprintf("other=1 #%d.flag@2 proceed=0 #%d.flag", round, round+1))
+	}
+	r.play("other=1 #9.flag@2 note=1 note=2 #9.item@3 proceed=0")
+	r.wantResult(1)
+	r.wantListed("main.rounds@1#9.item@1 main.rounds@1#9.item@2")
+	contains(t, x.logged(), "no trial can tell whether the signal of main.rounds@1#9.flag@1")
+}
+
+func TestStoredSignalsAreListedIfNoTrialReproducesTheRun(t *testing.T) {
+	var runs atomic.Int32
+	newFixture(t).runToEnd(endCase{func(_ *fixture, f *flow) int {
+		return firstOfQueue(f, func() {}) * int(runs.Add(1))
+	}, "note=1 note=2 item@3", 1, "item@1 item@2"}, "return")
 }
 
 func TestTheTrialsOfAnIsolatedLoopRepeatOnlyOneIteration(t *testing.T) {

@@ -219,7 +219,7 @@ func (r *Replay) HasEnded() bool { return r.turn > 0 && r.root.block == nil }
 // IsReplayed reports whether the code has requested every recorded step.
 func (r *Replay) IsReplayed() bool { return r.journal != nil && r.journal.isReplayed() }
 
-// NeedsRestart reports whether the code has received a signal that goes back, and only a new activation can omit it.
+// NeedsRestart reports whether only a new activation can omit a signal that goes back, or has all steps for a trial.
 func (r *Replay) NeedsRestart() bool { return r.needsRestart }
 
 // Seen returns the seq of the last delivered result.
@@ -348,6 +348,7 @@ func (r *Replay) settle() {
 	}
 	r.reviewUnhandled()
 	r.listUnused()
+	r.log.isLimited = !r.options.IsTest
 	r.release()
 	r.trimTranscript()
 	if !r.HasEnded() && r.Waiting() <= len(r.markers) {

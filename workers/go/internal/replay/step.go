@@ -49,6 +49,7 @@ type Step struct {
 	origin     origin
 	cause      *heldSignal
 	position   uint64
+	logBytes   int
 	wasEntered bool
 
 	// result is queued or delivered.

@@ -14,6 +14,10 @@ type stepLog struct {
 	steps  []*Step
 	bytes  int
 	isFull bool
+	// isLimited is true after the replay. The steps of the journal have been in memory anyway, so they do not count.
+	isLimited bool
+	// costlyEnds counts the ends of blocks whose trials have repeated more than maxOuterSteps.
+	costlyEnds int
 	// position counts the delivered results.
 	position uint64
 }
@@ -23,17 +27,17 @@ func (r *Replay) isLogging() bool { return r.definition.HasSignals && !r.isTrial
 func (r *Replay) logRequest(step *Step) {
 	if r.isLogging() {
 		r.log.steps = append(r.log.steps, step)
-		r.log.bytes += recordBytes
 	}
 }
 
 func (r *Replay) logDelivery(step *Step) {
 	r.log.position++
 	step.position, r.turnSignals = r.log.position, nil
-	if !r.isLogging() {
+	if !r.isLogging() || !r.log.isLimited {
 		return
 	}
-	r.log.bytes += len(step.result.Payload)
+	step.logBytes = recordBytes + len(step.result.Payload)
+	r.log.bytes += step.logBytes
 	if r.log.bytes > 2*maxCopyBytes && !r.compactLog() {
 		r.log.steps, r.log.isFull = nil, true
 	}
@@ -54,9 +58,7 @@ func (r *Replay) compactLog() bool {
 		})
 		r.log.bytes = 0
 		for _, step := range r.log.steps {
-			if r.log.bytes += recordBytes; step.isDelivered {
-				r.log.bytes += len(step.result.Payload)
-			}
+			r.log.bytes += step.logBytes
 		}
 	}
 	return !r.log.isFull && r.log.bytes <= maxCopyBytes

@@ -15,8 +15,10 @@ const (
 	// and none for a listener whose code has had an effect elsewhere, as in another iteration of a loop.
 	cheapTrialSteps = 20_000
 	maxTrials       = 64
-	// maxOuterSteps bounds the steps outside a block that its trial repeats, so that a loop stays linear.
+	// The trial of a block repeats the steps outside it. Beyond maxOuterSteps, an activation makes trials at only
+	// maxCostlyEnds ends, so that a loop stays linear.
 	maxOuterSteps = 200
+	maxCostlyEnds = 8
 	// maxPayloadTrials bounds the different payloads that are tested for a repetition.
 	maxPayloadTrials = 4
 )
@@ -30,6 +32,8 @@ type review struct {
 	// base is the trial with all signals. It is nil if there can be no trials.
 	base   *Replay
 	trials int
+	// hasDiverged means that the code has not repeated its run in a trial, so that no signal counts as handled.
+	hasDiverged bool
 	// unused has the signals that all further trials omit.
 	unused []*heldSignal
 }
@@ -83,7 +87,10 @@ func (v *review) run() (listed []*heldSignal) {
 		case v.base != nil && (isWorthTrial || v.trials*len(v.base.script.steps) < cheapTrialSteps):
 			unused := v.judge(pending, previous)
 			listed, hasHadEffect[source] = append(listed, unused...), len(unused) == 0
-		case co.isListener():
+		case co.isListener() && v.ending == v.replay.root && !v.replay.compactLog():
+			v.replay.needsRestart = true
+			return nil
+		case co.isListener() && !v.hasDiverged:
 			untested = pending[0]
 		default:
 			listed = append(listed, pending...)
@@ -91,8 +98,7 @@ func (v *review) run() (listed []*heldSignal) {
 	}
 	if r := v.replay; untested != nil && !r.hasUntestedSignal {
 		r.hasUntestedSignal = true
-		r.warn("no trial can tell whether the signal of %s has had an effect, so it counts as handled; "+
-			"continue as new earlier", untested.wait)
+		r.warn("no trial can tell whether the signal of %s has had an effect, so it counts as handled", untested.wait)
 	}
 	slices.Reverse(listed)
 	return listed
@@ -103,19 +109,29 @@ func (v *review) runBase() {
 	if !r.compactLog() {
 		return
 	}
-	outer := 0
-	for _, step := range r.log.steps {
-		if !step.isInside(v.ending) {
-			if outer++; outer > maxOuterSteps {
-				return
-			}
+	if v.isCostly() {
+		if r.log.costlyEnds++; r.log.costlyEnds > maxCostlyEnds {
+			return
 		}
 	}
 	base := r.newScriptedTrial(nil)
 	defer base.Close()
-	if base.runTurns(); base.Fault() == nil && base.rewinds.results[v.ending.key] == v.digest {
+	base.runTurns()
+	if v.hasDiverged = base.Fault() != nil || base.rewinds.results[v.ending.key] != v.digest; !v.hasDiverged {
 		v.base = base
 	}
+}
+
+func (v *review) isCostly() bool {
+	outer := 0
+	for _, step := range v.replay.log.steps {
+		if !step.isInside(v.ending) {
+			if outer++; outer > maxOuterSteps {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // judge returns the signals to list of one holder. Each of its signals has led to the next wait, so a trial can omit

@@ -9,7 +9,8 @@
 //   The signal of another listener has overwritten it                        handled
 //   It only repeats the signal before it                                     handled
 //
-// Without a trial, a pending signal counts as handled if its code plainly stores it.
+// Beyond the limits of trials, a pending signal counts as handled if its code plainly stores it. If the code does not
+// repeat its run in a trial, a stored signal is an open item too.
 import { parse } from "../json.js";
 import { runningWork, type Work } from "./beneficiaries.js";
 import { blocksAround, namePath } from "./finished-blocks.js";
@@ -24,8 +25,12 @@ import type { Step } from "./step.js";
 import { ACTIONS, PUBLICATIONS, SLEEPS, type Variation } from "./transcript.js";
 
 const MAX_TRIALS = 64;
-/** The trial for a block replays the run up to that block, so a long `repeat` would otherwise be quadratic. */
+/**
+ * The trial for a block replays the run up to that block, so a long `repeat` would take quadratic time. Beyond this
+ * many turns, an activation makes trials at only a few ends.
+ */
 const MAX_TURNS_FOR_BLOCK = 200;
+const MAX_COSTLY_ENDS = 8;
 
 /** The result of a wait, or of a race or scope that has only waited. */
 export interface Signal {
@@ -64,6 +69,8 @@ export class PendingSignals {
   readonly #actingBlocks = new Set<string>();
   /** The last turn with the result of an inline step, or of a block that may have had one. */
   #bodyTurn = 0;
+  #costlyEnds = 0;
+  #hasWarned = false;
 
   constructor(private readonly replay: Replay) {}
 
@@ -122,6 +129,10 @@ export class PendingSignals {
     return signalsIn(block).length > 0;
   }
 
+  areStoredIn(block: Step): boolean {
+    return this.#byReceiver(signalsIn(block)).some((pending) => pending.some((it) => this.#storedNames(it)));
+  }
+
   /** True if the code of the wait stores its signal, and a closure that no trial runs may have read that since. */
   mayBeReadByClosure(wait: Step): boolean {
     const signal = [...wait.parent!.block!.signals].find(({ step }) => step === wait);
@@ -130,10 +141,11 @@ export class PendingSignals {
 
   /** Precedes the entry that ends the block with this outcome. */
   *settle(block: Step, outcome: string): Search<void> {
-    const { transcript, options, listeners, unhandled, losers, turn } = this.replay;
+    const { transcript, listeners, unhandled, losers, turn } = this.replay;
     const signals = signalsIn(block);
-    const isCheap = !block.parent || (transcript.turns.length <= MAX_TURNS_FOR_BLOCK && !options.isSampled);
-    const ending: Ending = { block, outcome, trialsLeft: isCheap ? MAX_TRIALS : 0, omitted: [] };
+    const isCostly = !!block.parent && transcript.turns.length > MAX_TURNS_FOR_BLOCK;
+    const trialsLeft = isCostly && this.#costlyEnds >= MAX_COSTLY_ENDS ? 0 : MAX_TRIALS;
+    const ending: Ending = { block, outcome, trialsLeft, omitted: [] };
     const causes = listeners.causesOfEnd(block);
     losers.forget(new Set(signals.map(({ step }) => step)));
     for (const { step } of signals) step.parent!.block!.signals.clear();
@@ -147,13 +159,14 @@ export class PendingSignals {
       let left: Signal[];
       if (isReturnable && (unused ?? pending).every(({ step }) => !mayStore(step))) left = unused ?? pending;
       else if (unused) left = yield* this.#withoutExcuse(ending, unused);
-      else left = pending.filter((it) => !causes.has(it.step.key) && !this.#storedNames(it));
+      else left = this.#withoutTrial(ending, pending).filter((it) => !causes.has(it.step.key));
       for (const signal of left) {
         ending.omitted.push(...keysOf(signal));
         const isUnseen = !mayStore(signal.step) || (!!unused && !block.parent && !this.#hasBodySince(signal));
         (isReturnable && isUnseen ? returned : listed).push(signal);
       }
     }
+    if (isCostly && ending.trialsLeft < trialsLeft) this.#costlyEnds++;
     // This comes last, because a trial lacks the results that have gone back.
     for (const { step } of returned.sort(byTurn)) this.replay.signals.takeBack(step);
     for (const { handling } of listed.sort(byTurn)) for (const wait of handling.takers) unhandled.list(block, wait);
@@ -214,6 +227,19 @@ export class PendingSignals {
       else limit = count - 1;
     }
     return pending.slice(-found);
+  }
+
+  /** The signals that do not count as handled, although no trial has shown that they are unused. */
+  #withoutTrial({ isRepeatable, trialsLeft }: Ending, pending: Signal[]): Signal[] {
+    if (isRepeatable === false) return pending;
+    const stored = pending.findLast((it) => this.#storedNames(it))?.step;
+    if (stored && (trialsLeft <= 0 || !this.replay.transcript.has(stored)) && !this.#hasWarned) {
+      this.#hasWarned = true;
+      this.replay.warn(
+        `no trial can tell whether the signal of ${stored.key} has had an effect, so it counts as handled`,
+      );
+    }
+    return pending.filter((it) => !this.#storedNames(it));
   }
 
   /** Removes the unused signals that a closure may have read, that are overwritten, or that repeat an earlier one. */

@@ -218,6 +218,7 @@ export class Replay {
     if (!this.journal.isReplayed) this.outbox.releaseLateSteps(this.#trials);
     else if (!this.options.isTrial) {
       this.#trials = undefined;
+      this.transcript.isLimited = !this.options.sendsInlineInputs;
       this.isSettling = true;
       if (this.outbox.keepsBusy) this.settle();
     }

@@ -50,14 +50,16 @@ export class SignalTrials {
 
   /** Precedes the entry that ends the block with this result or next input. False while trials need further turns. */
   mayEnd(block: Step, action: "return" | "continue", value: unknown): boolean {
-    const { options, pending } = this.replay;
+    const { options, pending, transcript } = this.replay;
     const outcome = (): string => `${action} ${attempt(() => stringify(value))}`;
     if (options.signalTrial?.block === block.key) {
       options.signalTrial.outcome = outcome();
       return false;
     }
     if (options.isTrial || block.isPast) return true;
-    if (this.current) return false;
+    // Only a new replay has all results for the trial.
+    if (!block.parent && !transcript.isComplete && pending.areStoredIn(block)) this.replay.needsRestart = true;
+    if (this.current || this.replay.needsRestart) return false;
     if ((this.#plain && action === "continue") || pending.existIn(block))
       this.#begin(this.#end(block, outcome()), block);
     return !this.current;

@@ -11,6 +11,7 @@ import type { Step } from "./step.js";
 export const SLEEPS = ["sleep", "sleep_until"];
 export const PUBLICATIONS = ["publish", "attributes"];
 export const ACTIONS = [...EFFECTS, "reply"];
+/** The limit of the results after a replay. Those of the journal have been in memory anyway. */
 const MAX_CHARS = 4 << 20;
 const RECORD_CHARS = 400;
 
@@ -19,6 +20,8 @@ interface Turn {
   key: string;
   step?: Step;
   result?: StepRecord;
+  /** The size that counts toward the limit. */
+  chars: number;
   /** The keys of the steps that the code has requested. */
   requests: string[];
   /** What the code of each block has done. A trial without this turn may lack an optional output. */
@@ -26,8 +29,10 @@ interface Turn {
 }
 
 export class Transcript {
-  turns: Turn[] = [{ key: "", requests: [], outputs: [] }];
+  turns: Turn[] = [{ key: "", chars: 0, requests: [], outputs: [] }];
   readonly steps = new Map<string, Step>();
+  /** True after the replay. */
+  isLimited = false;
   /** The iteration that has followed each one, or `KEY#0`. */
   readonly #iterations = new Map<string, number>();
   /** The depth of the deepest steps that it keeps. A long run first loses those inside blocks, and then all. */
@@ -98,8 +103,9 @@ export class Transcript {
 
   onDelivery(step: Step, result: StepRecord): void {
     if (!this.has(step) || isOwnStep(step.key)) return;
-    this.turns.push({ key: step.key, step, result, requests: [], outputs: [] });
-    this.#chars += charsOf(result);
+    const chars = this.isLimited ? RECORD_CHARS + (result.payload?.length ?? 0) : 0;
+    this.turns.push({ key: step.key, step, result, chars, requests: [], outputs: [] });
+    this.#chars += chars;
     while (this.#chars > MAX_CHARS) this.#shorten();
   }
 
@@ -112,7 +118,7 @@ export class Transcript {
     this.#iterations.clear();
     for (const [key, step] of this.steps) if (!this.has(step)) this.steps.delete(key);
     this.turns = this.#maxDepth < 0 ? [] : this.visibleTurns();
-    this.#chars = this.turns.reduce((sum, { result }) => sum + (result ? charsOf(result) : 0), 0);
+    this.#chars = this.turns.reduce((sum, { chars }) => sum + chars, 0);
   }
 }
 
@@ -232,5 +238,3 @@ const readersOf = (step?: Step): Work[] => [...(step?.work?.readers() ?? [])];
 const isDelivered = (step: Step): boolean => step.isDelivered;
 
 const timersOf = ({ spec }: Step): string => [spec.ms, spec.timeout_ms, spec.deadline_ms].join();
-
-const charsOf = ({ payload = "" }: StepRecord): number => RECORD_CHARS + payload.length;

@@ -110,6 +110,8 @@ class PendingSignals:
         self._replay = replay
         # True if background code of the function's own scope has got a signal since the last step other than a wait.
         self.has_recent_signal = False
+        # True after the warning about a signal beyond the limits of trials.
+        self.has_untested_signal = False
         self._receipts: dict[Scope, dict[str, Receipt]] = {}
         self._prune_at = 0
         self._delivered: Receipt | None = None

@@ -51,7 +51,7 @@ class Replay:
         self.unverified = UnverifiedEffects()
         # True if the sample has left a doubt. The code then does not start.
         self.needs_full_journal = False
-        # True if a signal that the code has stored goes back. Only a new replay can undo its change.
+        # True if only a new replay can undo the change of a signal that goes back, or has all steps for a trial.
         self.needs_restart = False
         # The finished blocks whose code runs again.
         self.entered: KnownBlocks | None = None
@@ -160,7 +160,7 @@ class Replay:
             self.fail(overlap, "FUNCTION_DIVERGED")
         while True:
             self.run_turn()
-            if self.failure or (self.is_trial and not self.is_replaying):
+            if self.failure or self.needs_restart or (self.is_trial and not self.is_replaying):
                 return
             if self.inserted.undecided:
                 self.inserted.insert_passed()
@@ -182,7 +182,7 @@ class Replay:
         self._failed_tasks.review()
         self._release_held()
         self.signals.report(self.task.execution_id)
-        self.trials = None
+        self.trials, self.log.is_limited = None, not self.is_mocked
         if not (self.root.is_closed or self._expected or self._long_sleeps):
             self.fail(self._failed_tasks.describe_first() or background.describe_foreign_wait(self))
 
@@ -246,7 +246,9 @@ class Replay:
 
     def end(self, scope: Scope, entry: pb.FunctionEntry, unhandled: Iterable[str] = ()) -> None:
         """Ends a scope or the function with this entry. The node lists the signals of the `unhandled` waits."""
-        if not scope.is_closed:
+        if not scope.is_closed and entry.action != "fail" and unused_signals.needs_replay(self, scope):
+            self.needs_restart = True
+        elif not scope.is_closed:
             scope.has_failed = entry.action == "fail"
             self.unread.give_back_in(scope, is_failure=scope.has_failed)
             if scope.has_failed:

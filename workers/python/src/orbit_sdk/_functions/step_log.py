@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from .. import _json
 from .._gen import worker_pb2 as pb
+from .journal import SKIPPED
 from .loop import Scope
 from .names import is_internal
 from .step import Request
@@ -19,12 +20,15 @@ from .step import Request
 if TYPE_CHECKING:
     from .signal_trial import SignalTrial
 
+# The limit of the steps after a replay. Those of the journal have been in memory anyway.
 MAX_BYTES = 4 << 20
 STEP_BYTES = 400
 # It exceeds the number of steps, so that a trial can move any results between two others.
-SEQ_SPACING = MAX_BYTES // STEP_BYTES + 1
-# Each trial of a block repeats the steps around it. Without this limit, a loop of blocks would take quadratic time.
+SEQ_SPACING = 1 << 20
+# Each trial of a block repeats the steps around it, so a loop of blocks would take quadratic time. Beyond this many
+# such steps, an activation makes trials at only a few ends.
 MAX_OUTER_STEPS = 200
+MAX_COSTLY_ENDS = 8
 
 type Records = Sequence[pb.FunctionStep]
 
@@ -54,6 +58,7 @@ class _ScopeLog:
     # The closed blocks that may have changed outer state, and their steps.
     inner: dict[str, LoggedStep] = field(default_factory=dict)
     inner_bytes: int = 0
+    has_inner: bool = False
 
     def grow(self, size: int) -> None:
         self.bytes += size
@@ -61,8 +66,9 @@ class _ScopeLog:
             self.steps.clear()
             self.values.clear()
 
-    def keep(self, key: str, block: _ScopeLog) -> None:
-        self.inner_bytes += STEP_BYTES + block.bytes + block.inner_bytes
+    def keep(self, key: str, block: _ScopeLog, size: int) -> None:
+        self.has_inner = True
+        self.inner_bytes += size + block.bytes + block.inner_bytes
         if self.inner_bytes > MAX_BYTES or key not in self.steps:
             self.inner.clear()
         else:
@@ -73,6 +79,9 @@ class StepLog:
     def __init__(self) -> None:
         # Starts a replay of these steps and closed blocks. None if the function has no signals, and in a trial.
         self.begin_trial: Callable[[Records, Records], SignalTrial] | None = None
+        # True after the replay.
+        self.is_limited = False
+        self._costly_ends = 0
         self._scopes: defaultdict[Scope, _ScopeLog] = defaultdict(_ScopeLog)
         self._seqs = count(SEQ_SPACING, SEQ_SPACING)
 
@@ -80,47 +89,56 @@ class StepLog:
         if self.begin_trial and not is_internal(request.key):
             log = self._scopes[request.scope]
             log.steps[request.key] = LoggedStep(request.spec, request.body)
-            log.grow(0 if request.kind == "iteration" else STEP_BYTES)
+            log.grow(0 if request.kind == "iteration" else self._cost(STEP_BYTES))
 
     def note_delivery(self, request: Request, result: pb.FunctionStep) -> None:
         if (log := self._scopes.get(request.scope)) and (step := log.steps.get(request.key)):
             step.spec, step.result, step.seq = request.recorded or request.spec, result, next(self._seqs)
+            if request.is_skipped:
+                step.spec = step.spec | {"digest": SKIPPED}
             if request.kind == "iteration":
                 log.steps, log.bytes = {request.key: step}, 0
-            log.grow(len(result.payload))
+            log.grow(self._cost(len(result.payload)))
 
     def note_cancel(self, request: Request) -> None:
         """The cancel of a delivered result takes that back."""
         if (log := self._scopes.get(request.scope)) and (step := log.steps.get(request.key)) and step.result:
-            log.bytes -= len(step.result.payload)
+            log.bytes -= self._cost(len(step.result.payload))
             step.result, step.seq = None, 0
 
     def note_value(self, scope: Scope, key: str, payload: bytes) -> None:
         if self.begin_trial:
             log = self._scopes[scope]
             log.values[key] = LoggedStep({"kind": "value"}, result=pb.FunctionStep(step=key, payload=payload))
-            log.grow(len(payload))
+            log.grow(self._cost(len(payload)))
 
     def close(self, scope: Scope) -> None:
         log = self._scopes.pop(scope, None) or _ScopeLog()
-        if self.begin_trial and scope.parent and (log.inner_bytes or (scope.body and scope.may_collect)):
-            self._scopes[scope.parent].keep(scope.key, log)
+        if self.begin_trial and scope.parent and (log.has_inner or (scope.body and scope.may_collect)):
+            self._scopes[scope.parent].keep(scope.key, log, self._cost(STEP_BYTES))
 
     def is_complete(self, scope: Scope) -> bool:
         return self._scopes[scope].bytes <= MAX_BYTES
 
-    def steps_for(self, scope: Scope) -> dict[str, LoggedStep] | None:
-        """The steps of the open scopes. None if they are too many for a trial of this scope."""
-        if not self._fits(scope, lambda log: (len(log.steps), log.bytes)):
-            return None
+    def has_all_steps(self, *, with_closed_blocks: bool) -> bool:
+        logs = self._scopes.values()
+        return all(it.bytes <= MAX_BYTES and (it.inner_bytes <= MAX_BYTES or not with_closed_blocks) for it in logs)
+
+    def admits_trials(self, scope: Scope, *, with_closed_blocks: bool) -> bool:
+        """Call it once for each end, because it counts the costly ones."""
+        if not self.has_all_steps(with_closed_blocks=with_closed_blocks):
+            return False
+        outer = (log for key, log in self._scopes.items() if scope not in key.chain())
+        is_costly = sum(len(it.steps) + with_closed_blocks * len(it.inner) for it in outer) > MAX_OUTER_STEPS
+        self._costly_ends += is_costly
+        return not is_costly or self._costly_ends <= MAX_COSTLY_ENDS
+
+    def open_steps(self) -> dict[str, LoggedStep]:
+        """The steps of the open scopes."""
         return {key: step for log in self._scopes.values() for key, step in (log.steps | log.values).items()}
 
-    def closed_blocks_for(self, scope: Scope) -> dict[str, LoggedStep]:
-        """Empty if they have too many steps."""
-        if not self._fits(scope, lambda log: (len(log.inner), log.inner_bytes)):
-            return {}
+    def closed_blocks(self) -> dict[str, LoggedStep]:
         return {key: step for log in self._scopes.values() for key, step in log.inner.items()}
 
-    def _fits(self, scope: Scope, size: Callable[[_ScopeLog], tuple[int, int]]) -> bool:
-        outer_steps = sum(size(log)[0] for key, log in self._scopes.items() if scope not in key.chain())
-        return outer_steps <= MAX_OUTER_STEPS and sum(size(log)[1] for log in self._scopes.values()) <= MAX_BYTES
+    def _cost(self, size: int) -> int:
+        return size if self.is_limited else 0

@@ -6,7 +6,8 @@ turn a give-back into an open item. An unused signal is an open item, unless:
 - Its helper has ended with it, has only waited, and no step's body can have seen it. It goes back to the buffer.
 - Another signal has overwritten it, it only repeats another, or it has only reset a timer. It counts as handled.
 
-Without a trial, a pending signal counts as handled only if it has reset a timer, or its code plainly stores it outside.
+Beyond the limits of trials, a pending signal counts as handled only if it has reset a timer, or its code plainly stores
+it outside. If the code does not repeat its run in a trial, a stored signal is an open item too.
 """
 
 import contextvars
@@ -30,9 +31,10 @@ from .step import Request
 if TYPE_CHECKING:
     from .replay import Replay
 
-# Beyond one of these, the older receivers of a scope get no trial.
+# Beyond one of these, the older receivers of a scope get no trial. The steps do not limit the first MIN_TRIALS.
 MAX_TRIALS = 64
 MAX_TRIAL_STEPS = 100_000
+MIN_TRIALS = 16
 # Of the signals that may repeat an earlier one, this many different payloads get a trial of their own.
 MAX_REPEATED_PAYLOADS = 4
 # In a trace, the key and the kind of the scope's end.
@@ -53,6 +55,13 @@ class TracedStep:
 type Trace = dict[str, TracedStep]
 
 
+def needs_replay(replay: Replay, scope: Scope) -> bool:
+    """True if the function ends with a stored signal, and only a new replay has all steps for its trial."""
+    if scope.parent or replay.log.has_all_steps(with_closed_blocks=replay.has_outer_writes):
+        return False
+    return any(it.is_pending and it.is_kept_outside for it in replay.pending.receipts_in(scope))
+
+
 def settle(replay: Replay, scope: Scope, entry: pb.FunctionEntry) -> list[str]:
     """Precedes the entry that returns from the scope. Returns the keys of the waits whose signals it must list."""
     receipts = replay.pending.receipts_in(scope)
@@ -67,9 +76,13 @@ def settle(replay: Replay, scope: Scope, entry: pb.FunctionEntry) -> list[str]:
     listed: list[Receipt] = []
     while groups and is_tried and trials.has_budget:
         unused += filter(None, [trials.unused_suffix(groups.pop(0))])
-    for group in groups:
-        if not _give_back(replay, group, is_unused=False):
-            listed += (it for it in group if not (it.is_kept_outside or it.is_heartbeat))
+    untested = [it for group in groups if not _give_back(replay, group, is_unused=False) for it in group]
+    kept = {it for it in untested if it.is_kept_outside and not trials.has_diverged}
+    listed += (it for it in untested if it not in kept and not it.is_heartbeat)
+    if kept and not has_stored_outside and not replay.pending.has_untested_signal:
+        replay.pending.has_untested_signal = True
+        message = "no trial can tell whether the signal of %s has had an effect, so it counts as handled; execution %s"
+        log.warning(message, max(kept, key=lambda it: it.turn).key, replay.task.execution_id)
     everything = [it for group in unused for it in group]
     are_all_unused = len(unused) < 2 or trials.is_same_without(everything)
     by_receiver = _by_receiver(receipts) if unused else {}
@@ -136,24 +149,31 @@ class _Trials:
         self._shared: dict[str, set[int]] = {}
         self._control: Trace = {}
         self._count = 0
+        # True if the control has not reproduced the run.
+        self.has_diverged = False
 
     @property
     def has_budget(self) -> bool:
-        return self._count < MAX_TRIALS and self._count * len(self._records) < MAX_TRIAL_STEPS
+        is_cheap = self._count < MIN_TRIALS or self._count * len(self._records) < MAX_TRIAL_STEPS
+        return self._count < MAX_TRIALS and is_cheap
 
     def begin(self, oldest: str, end: tuple[str, bytes] | None) -> bool:
-        """False if no trial can reproduce the run, for example because it lacks the steps of finished blocks."""
-        if (steps := self._replay.log.steps_for(self._scope)) is None or oldest not in steps:
+        """False if the run is beyond the limits of trials, or the control does not reproduce it."""
+        step_log, has_outer_writes = self._replay.log, self._replay.has_outer_writes
+        if not step_log.admits_trials(self._scope, with_closed_blocks=has_outer_writes):
+            return False
+        if oldest not in (steps := step_log.open_steps()):
             return False
         self._open_keys = set(steps)
-        if self._replay.has_outer_writes:
-            steps |= (closed := self._replay.log.closed_blocks_for(self._scope))
+        if has_outer_writes:
+            steps |= (closed := step_log.closed_blocks())
             self._closed_keys = set(closed)
         self._records = {key: step.record(key) for key, step in steps.items()}
         self._bodies = {key: it.body for key, it in steps.items() if not 0 < it.seq < steps[oldest].seq}
         self._control = self._run(self._records) or {}
         has_same_end = (self._control[END].call if END in self._control else None) == end
-        return has_same_end and all(key in self._control or is_internal(key) for key in self._open_keys)
+        self.has_diverged = not (has_same_end and all(it in self._control or is_internal(it) for it in self._open_keys))
+        return not self.has_diverged
 
     def unused_suffix(self, group: list[Receipt]) -> list[Receipt]:
         """The newest comes first, because two that undo each other have had an effect."""
