@@ -114,6 +114,19 @@ fn forced_cancel_leaves_the_charge_of_a_child_open_and_its_parent_shows_it() {
 }
 
 #[test]
+fn forced_cancel_lists_the_compensation_of_a_child_that_may_have_completed() {
+    let pay = format!("steps: [{{id: pay, {}, compensate: {{task: t}}}}]", calls("pay"));
+    let shop = Shop::new(&[&document("pay", "steps: [{id: rest, sleep: 1h}]"), &document("order", &pay)]);
+    shop.start("order", "o");
+    eventually("the child", || (shop.ids("step=rest") == ["o.pay"]).then_some(()));
+    shop.run("cancel o --force");
+    shop.ends("o.pay", "CANCELLED");
+    assert_eq!(shop.open_items("o"), ["1/failed_undo:pay"]);
+    assert_says(shop.node.cli("effects o").unwrap(), "its child may have completed");
+    shop.verify();
+}
+
+#[test]
 fn parent_takes_over_the_items_of_a_child_only_if_that_has_completed() {
     let late = "steps: [{id: charge, task: t, timeout: 1ms, retry: {max_attempts: 1}, compensate: {task: t}}]";
     let doubtful = "steps: [{id: charge, task: t, retry: {max_attempts: 1}, on_failure: continue}]";

@@ -21,6 +21,10 @@ impl Request {
         }
     }
 
+    fn is_running_child(&self) -> bool {
+        self.is_child() && self.is_in_flight
+    }
+
     fn may_have_happened(&self) -> bool {
         matches!(self.own_state(), EffectState::InEffect | EffectState::InDoubt)
     }
@@ -40,7 +44,7 @@ impl LedgerFold {
         for request in &self.requests {
             let mut row = self.row(request, last_handler_effect);
             let item = self.item(request, &row, &mut ledger.is_pending);
-            let abandoned = self.abandoned_undo(request, &row, has_compensation);
+            let abandoned = self.abandoned_undo(&row, has_compensation);
             row.owner = owner(&row.unit);
             if let Some(scope) = abandoned {
                 row.state = EffectState::UndoFailed;
@@ -57,6 +61,9 @@ impl LedgerFold {
         for (scope, owner) in failed_undos {
             let (since, end) = match self.undos.get(&scope).and_then(|undo| undo.failure.as_ref()) {
                 Some((at, code)) => (*at, format!("failed with {code}")),
+                None if self.by_unit.get(&scope).is_some_and(|index| self.requests[*index].is_running_child()) => {
+                    (self.last, "was abandoned by a forced cancel, and its child may have completed".to_owned())
+                }
                 None => (self.last, "was abandoned by a forced cancel".to_owned()),
             };
             let item = Item::new(ItemKind::FailedUndo, &scope, since, format!("The compensation of {scope} {end}"));
@@ -150,7 +157,7 @@ impl LedgerFold {
             return Some(Item::new(ItemKind::LateSuccess, unit, reported, message));
         }
         // A forced cancel leaves units in flight. A child among them reports its own items.
-        let is_left = self.is_over() && !(request.is_child() && request.is_in_flight && !request.has_doubt);
+        let is_left = self.is_over() && (!request.is_running_child() || request.has_doubt);
         *is_pending |= request.has_left_work && request.ended.is_none() && !self.is_over();
         let ended = request.ended.or(is_left.then_some(self.last))?;
         if request.is_accepted || !row.may_be_in_force || key::is_undo(unit) {
@@ -167,16 +174,11 @@ impl LedgerFold {
         (!may_be_undone).then(|| Item::new(ItemKind::Doubt, unit, since, message))
     }
 
-    /// The unit or block whose compensation an ordinary cancel would have run for this request.
-    fn abandoned_undo(
-        &self,
-        request: &Request,
-        row: &EffectRow,
-        has_compensation: &dyn Fn(&str) -> bool,
-    ) -> Option<Key> {
+    /// The unit or block whose compensation an ordinary cancel would have run for this request. A running child
+    /// counts too, because it may complete before the cancel reaches it.
+    fn abandoned_undo(&self, row: &EffectRow, has_compensation: &dyn Fn(&str) -> bool) -> Option<Key> {
         let is_abandoned = self.is_forced && self.is_over() && self.has_started;
-        let is_running_child = request.is_child() && request.is_in_flight;
-        (is_abandoned && !is_running_child).then(|| row.pending_compensation(has_compensation)).flatten()
+        is_abandoned.then(|| row.pending_compensation(has_compensation)).flatten()
     }
 }
 
