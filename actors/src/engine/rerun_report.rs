@@ -1,5 +1,6 @@
 //! Compares a planned rerun with the other executions that share its work: earlier reruns, children and ancestors.
 
+use workflow::internal::CollectTree;
 use workflow::internal::working::Event;
 
 use super::EngineCore;
@@ -21,14 +22,13 @@ impl EngineCore {
         let kept: Vec<_> =
             kept.iter().filter(|event| matches!(event, Event::StepScheduled(_))).filter_map(Event::step).collect();
         let of_ancestors = self.check_ancestors(&chain.owner, context, !kept.is_empty()).await?;
-        let mut except = std::mem::take(&mut found.inherited);
-        except.extend(kept.into_iter().cloned());
+        let accounted = (kept.into_iter().cloned().collect_tree(), std::mem::take(&mut found.inherited));
         let mut report = router.report_repeats(&chain.owner, found, may_read).await;
         self.report_redriven(chain, &mut report).await?;
         let mut others = self.predecessors(origin_id, OTHERS_MAX + 1).await?;
         others.retain(|id| report.repeats.iter().all(|named| named.execution_id != *id));
         others.extend_from_slice(&chain.others);
-        router.report_others(&mut report, &others, Some(except), may_read).await;
+        router.report_others(&mut report, &others, Some(accounted), may_read).await;
         report.warnings.extend(of_ancestors);
         report.warnings.extend((context.forgotten_signals > 0).then(|| {
             let count = context.forgotten_signals;

@@ -202,6 +202,37 @@ fn rerun_of_a_rerun_names_the_charge_of_an_earlier_execution() {
 }
 
 #[test]
+fn rerun_names_each_charge_of_a_chain_once_although_they_have_the_same_unit() {
+    let shop = Shop::new(&[&document("order", CHARGE_AND_MAIL)]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.fail("mail");
+    shop.run("rerun o --from mail --id keeps");
+    shop.fail("mail");
+    shop.run("rerun o --from charge --id again");
+    shop.succeed("charge");
+    shop.fail("mail");
+    shop.run("rerun again --from mail --id keeps-again");
+    shop.fail("mail");
+    let plan = shop.post("executions/keeps/rerun", json!({"from_step": "charge", "dry_run": true}));
+    let repeat = |id| json!({"execution_id": id, "units": ["charge"], "units_omitted": 0});
+    assert_eq!(plan["repeats"], json!([repeat("keeps"), repeat("keeps-again")]));
+}
+
+#[test]
+fn rerun_names_the_charge_of_a_failed_child_although_its_step_was_compensated() {
+    let pay = format!("steps: [{{id: pay, {}, compensate: {{task: t}}}}]", calls("pay"));
+    let shop = Shop::new(&[&document("pay", CHARGE_AND_MAIL), &document("order", &pay)]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.post("tasks/fail", json!({"token": shop.take("mail")["token"], "error_code": "TIMEOUT", "retryable": false}));
+    shop.succeed("compensate:pay");
+    shop.ends("o", "FAILED");
+    let plan = shop.post("executions/o/rerun", json!({"from_step": "pay", "dry_run": true}));
+    assert_eq!(plan["repeats"], json!([{"execution_id": "o.pay", "units": ["charge"], "units_omitted": 0}]));
+}
+
+#[test]
 fn rerun_and_restarted_child_warn_of_a_limit_that_does_not_queue() {
     let steps = CHARGE_AND_MAIL.replace("charge, task: t", "charge, task: t, compensate: {task: t}");
     let parent = document("parent", &format!("steps: [{{id: kid, {}}}]", calls("order")));

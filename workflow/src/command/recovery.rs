@@ -14,7 +14,7 @@ use crate::event::{Parent, RedriveAction};
 use crate::function::is_activation;
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::run_state::NewerTables;
-use crate::state::{Execution, RunStatus, Status, UndoOutcome, Unit, Work};
+use crate::state::{Execution, RunStatus, Status, Unit, Work};
 
 /// The work that is tried again, with the definition that the run has by then.
 #[derive(Debug)]
@@ -178,13 +178,11 @@ impl AffectedWork {
         let Some(unit) = facts.unit(key).filter(|unit| unit.idempotency_key.is_some() && !is_activation(key)) else {
             return;
         };
-        let is_undone =
-            |at: &str| facts.state.undos.get(at).is_some_and(|undo| undo.outcome == Some(UndoOutcome::Done));
+        // Only its own ledger tells what such a child has left. A compensation of its step gets no output, and may
+        // have found nothing to undo.
         match child_of(facts, key, unit).filter(|_| unit.status != Status::Succeeded) {
-            Some(child) if !key::chain(key).any(is_undone) => {
-                self.children.push(AffectedChild { version: None, ..child })
-            }
-            _ => self.restarted.push(key.clone()),
+            Some(child) => self.children.push(AffectedChild { version: None, ..child }),
+            None => self.restarted.push(key.clone()),
         }
     }
 }

@@ -67,8 +67,9 @@ pub(crate) struct Repeats {
     units: Vec<String>,
     units_omitted: u64,
     children: Vec<AffectedChild>,
-    /// The units that a rerun has taken over from its origin.
-    pub(crate) inherited: BTreeSet<Key>,
+    /// The idempotency keys of the work that a rerun has taken over from its origin. Older nodes send the units'
+    /// keys, which match nothing, so that such work is only listed twice.
+    pub(crate) inherited: BTreeSet<String>,
     #[serde(default)]
     side_effects: SideEffects,
     #[serde(default)]
@@ -113,8 +114,7 @@ impl Repeats {
         }
         // One more than is read shows that the report is incomplete.
         children.truncate(CHILDREN_MAX + 1);
-        let inherited =
-            run.state().units.iter().filter(|(_, unit)| unit.idempotency_key.is_some() && unit.work.is_none());
+        let inherited = run.state().units.iter().filter(|(_, unit)| unit.work.is_none());
         let Listed { names: units, omitted: units_omitted } = Listed::of(&forecast.repeated);
         Ok(Self {
             workflow: run.definition().name.clone(),
@@ -123,7 +123,7 @@ impl Repeats {
             units,
             units_omitted,
             children,
-            inherited: inherited.map(|(key, _)| key.clone()).collect_tree(),
+            inherited: inherited.filter_map(|(_, unit)| unit.idempotency_key.clone()).collect_tree(),
             harms: Harms::new(&forecast, run.state().head.status == RunStatus::Completed),
             ..Self::default()
         })
@@ -200,6 +200,10 @@ pub(super) enum FindRepeats {
     Other {
         id: String,
         except: Option<BTreeSet<Key>>,
+        /// The idempotency keys of work that a later execution has taken over, and accounts for. Two executions can
+        /// have different work in the same unit.
+        #[serde(default)]
+        taken_over: BTreeSet<String>,
     },
 }
 
@@ -219,10 +223,11 @@ impl ShardRead for FindRepeats {
         };
         let find = |mut run: Run, record: &RunRecord| match self {
             Self::Child(child) => Repeats::of_child(context, &run, record, child),
-            Self::Other { except, .. } => {
-                let units = run.state().units.under(ROOT);
-                let units = units
-                    .filter(|(key, unit)| except.as_ref().map_or(unit.work.is_some(), |keys| !keys.contains(*key)));
+            Self::Other { except, taken_over, .. } => {
+                let units = run.state().units.under(ROOT).filter(|(key, unit)| {
+                    except.as_ref().map_or(unit.work.is_some(), |keys| !keys.contains(*key))
+                        && unit.idempotency_key.as_ref().is_none_or(|it| !taken_over.contains(it))
+                });
                 Repeats::new(
                     context,
                     &run,
@@ -360,18 +365,20 @@ impl Router {
         report
     }
 
-    /// Adds the work of other executions of a rerun chain, given oldest first. `except` has the units that are kept or
-    /// accounted for; see [`FindRepeats::Other`].
+    /// Adds the work of other executions of a rerun chain, given oldest first. `rerun` has the units that a new rerun
+    /// keeps, and the idempotency keys that its origin has taken over.
     pub(crate) async fn report_others(
         self: &Arc<Self>,
         report: &mut RecoveryReport,
         ids: &[String],
-        mut except: Option<BTreeSet<Key>>,
+        rerun: Option<(BTreeSet<Key>, BTreeSet<String>)>,
         may_read: &(impl Fn(&str) -> bool + Sync),
     ) {
+        let (except, mut taken_over) = rerun.unzip();
         for id in ids.iter().rev().take(OTHERS_MAX) {
+            let (except, keys) = (except.clone(), taken_over.clone().unwrap_or_default());
             let Ok(mut found) =
-                self.shard(id).read(FindRepeats::Other { id: id.clone(), except: except.clone() }).await
+                self.shard(id).read(FindRepeats::Other { id: id.clone(), except, taken_over: keys }).await
             else {
                 report.add_unknown(id, "it could not be checked");
                 continue;
@@ -379,7 +386,7 @@ impl Router {
             if found.is_running {
                 report.add_unknown(id, "it is still running");
             }
-            except.iter_mut().for_each(|keys| keys.append(&mut found.inherited));
+            taken_over.iter_mut().for_each(|keys| keys.append(&mut found.inherited));
             let RecoveryReport { warnings, repeats, if_succeeds, .. } = self.report_repeats(id, found, may_read).await;
             report.warnings.extend(warnings);
             report.repeats.extend(repeats);
