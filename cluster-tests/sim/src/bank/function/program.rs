@@ -16,7 +16,7 @@ pub(super) type Block = Vec<Vec<Operation>>;
 
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Operation {
-    /// The step `name@id`.
+    /// The step `name`, with the key `id`.
     Step { name: String, id: String, spec: Value, input: Value },
     /// Two concurrent scopes.
     Gather { id: String, body: Block },

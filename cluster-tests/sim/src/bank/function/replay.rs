@@ -103,7 +103,7 @@ impl Replay<'_> {
                 }
                 let is_caught = input["is_optional"] == true || input.get("bytes").is_some();
                 let input = self.code.input.get("undone").cloned().unwrap_or(input);
-                match self.step(&format!("{scope}.{name}@{id}{}", self.code.suffix), spec, input) {
+                match self.step(&format!("{scope}.{name}@k{id}{}", self.code.suffix), spec, input) {
                     Err(Halt::Failed { .. }) if is_caught => Ok(()),
                     outcome => outcome,
                 }
