@@ -29,6 +29,20 @@ impl Evidence {
         self.reports.push((target.order().to_owned(), report.clone()));
     }
 
+    /// Logs everything about these orders.
+    fn log(&self, is_selected: impl Fn(&str) -> bool) {
+        for (order, report) in self.reports.iter().filter(|(order, _)| is_selected(order)) {
+            tracing::info!(target: "bank", order, %report);
+        }
+        for execution in self.executions.values().filter(|it| is_selected(it.order())) {
+            let ledgers = Value::from(execution.ledgers.clone());
+            tracing::info!(target: "bank", state = %execution.state, %ledgers);
+            for event in execution.runs.iter().flat_map(|run| &run.events) {
+                tracing::info!(target: "bank", id = execution.id(), event = %event.0);
+            }
+        }
+    }
+
     /// The entries of a list in all reports about an order.
     fn reported<'a>(&'a self, order: &'a str, list: &'a str) -> impl Iterator<Item = &'a Value> {
         self.reports.iter().filter(move |(of, _)| of == order).flat_map(move |(_, report)| items(&report[list]))
@@ -194,6 +208,7 @@ impl Audit {
             if limit["when_full"] == "cancel_running" {
                 audit.check_newest_survives(evidence);
             }
+            evidence.log(|order| audit.faults.iter().any(|fault| fault.contains(&format!(" {order}:"))));
         }
         audit
     }
@@ -272,7 +287,6 @@ impl Audit {
             }
             () => "was not compensated",
         };
-        tracing::info!(target: "bank", execution = ?evidence.execution(execution_id, order));
         self.faults.push(format!("I53 {order}: {path} is charged, but {execution_id} {unit} {fault}"));
         "unreported"
     }

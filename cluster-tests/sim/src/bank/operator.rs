@@ -331,6 +331,8 @@ impl Shop {
         let mut faults = Vec::new();
         for summary in self.list().await.iter().filter(|it| it.is_open()) {
             let history = self.client().history(summary.id()).await;
+            let explanation = self.get(&format!("executions/{}/explanation", summary.id())).await;
+            tracing::info!(target: "bank", id = summary.id(), %explanation, ?history);
             let last = history.and_then(|mut history| history.events.pop()).map(|event| event.0).unwrap_or_default();
             faults.push(format!("{} is still {} after {last}", summary.id(), summary.status()));
         }
