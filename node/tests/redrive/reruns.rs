@@ -222,14 +222,17 @@ fn rerun_names_each_charge_of_a_chain_once_although_they_have_the_same_unit() {
 #[test]
 fn rerun_names_the_charge_of_a_failed_child_although_its_step_was_compensated() {
     let pay = format!("steps: [{{id: pay, {}, compensate: {{task: t}}}}]", calls("pay"));
-    let shop = Shop::new(&[&document("pay", CHARGE_AND_MAIL), &document("order", &pay)]);
+    let times_out = "steps:
+  - {id: charge, task: t}
+  - {id: mail, task: t, after: [charge], timeout: 1ms, retry: {max_attempts: 1}}";
+    let shop = Shop::new(&[&document("pay", times_out), &document("order", &pay)]);
     shop.start("order", "o");
     shop.succeed("charge");
-    shop.post("tasks/fail", json!({"token": shop.take("mail")["token"], "error_code": "TIMEOUT", "retryable": false}));
+    shop.take("mail");
     shop.succeed("compensate:pay");
     shop.ends("o", "FAILED");
     let plan = shop.post("executions/o/rerun", json!({"from_step": "pay", "dry_run": true}));
-    assert_eq!(plan["repeats"], json!([{"execution_id": "o.pay", "units": ["charge"], "units_omitted": 0}]));
+    assert_eq!(plan["repeats"], json!([{"execution_id": "o.pay", "units": ["charge", "mail"], "units_omitted": 0}]));
 }
 
 #[test]
