@@ -113,11 +113,10 @@ impl Evidence {
             return is_within(&call.execution_id, id);
         }
         let Some(named) = self.execution(id, &call.order) else { return false };
-        self.lineage(call).any(|execution| {
-            Self::unit_of(execution, call).is_some_and(|unit| {
-                units.iter().any(|it| it == unit) && !execution.keys(unit).is_disjoint(&named.keys(unit))
-            })
-        })
+        // A rerun's copy has the same idempotency key, but belongs to the first attempt of its block.
+        let keys: BTreeSet<_> = units.iter().flat_map(|unit| named.keys(text(unit))).collect();
+        self.lineage(call)
+            .any(|execution| Self::unit_of(execution, call).is_some_and(|it| !execution.keys(it).is_disjoint(&keys)))
     }
 
     /// True if a report has named the call's work.
