@@ -379,6 +379,17 @@ async def first_of_a_queue(ctx, work):
     return first
 
 
+async def test_signals_without_a_payload_are_listed_if_the_code_counts_them(play):
+    async def scenario(ctx):
+        ticks = []
+        on(ctx, BEAT, ticks.append)
+        await close(ctx)
+        for _ in ticks[:2]:
+            await ctx.step("work", abs, 1)
+
+    assert len((await play(scenario, "beat beat beat")).listed) == 1
+
+
 async def test_stored_signals_are_listed_if_no_trial_reproduces_the_run(play):
     async def scenario(ctx):
         return await first_of_a_queue(ctx, ctx.now), time.monotonic_ns()
@@ -386,15 +397,18 @@ async def test_stored_signals_are_listed_if_no_trial_reproduces_the_run(play):
     assert (await play(scenario, "b1 b2")).listed == [1, 2]
 
 
-@pytest.mark.parametrize("is_drained", [False, True])
-async def test_run_beyond_the_limit_of_the_log_gets_its_trial(app, is_drained):
-    async def code(_, ctx):
+@pytest.mark.parametrize(("is_drained", "continues"), [(False, False), (True, False), (False, True)])
+async def test_run_beyond_the_limit_of_the_log_gets_its_trial(app, caplog, is_drained, continues):
+    async def code(value, ctx):
+        if ctx.run > 1:
+            return value
         items = []
         on(ctx, B, items.append)
         await close(ctx)
         for _ in range(5):
             await ctx.step("scan", scan, 0)
-        return items if is_drained else items[:1]
+        value = items if is_drained else items[:1]
+        return ctx.continue_as_new(value) if continues else value
 
     def scan(_):
         runs.append(None)
@@ -406,6 +420,7 @@ async def test_run_beyond_the_limit_of_the_log_gets_its_trial(app, is_drained):
         await app.execution.signal(name, value)
     assert await app.resume(code, *USES) == ([1, 2] if is_drained else [1])
     assert (await unhandled(app.execution), len(runs)) == ([] if is_drained else [2], 5)
+    assert "ERROR" not in caplog.text
 
 
 async def test_block_after_many_steps_gets_its_trial(app, either):

@@ -1,61 +1,10 @@
 // A signal that background code has received either has an effect, reaches the next run, or is an open item.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { signalRef } from "../dist/src/index.js";
-import { eventOf, sharedNode } from "./function-support.js";
-import { deferred, serve, version } from "./support.js";
+import { closed, LIMIT, next, on, play, uses, work } from "./pending-signals-support.js";
+import { deferred } from "./support.js";
 
-const node = sharedNode();
-const uses = ["job", "pause", "resume", "tick", "close"].map((name) => signalRef(name));
-const [job, pause, resume, tick, close] = uses;
-const LIMIT = { timeout: 60_000 };
-const PROBE = "probe";
-let count = 0;
-
-const next = (ctx, options) => ctx.waitForSignal("job", job, options);
-const work = (ctx, input) => ctx.step("work", (it) => it, input);
-const closed = async (ctx) => void (await ctx.waitForSignal("close", close));
-
-async function on(ctx, signal, handle) {
-  for (;;) await handle(await ctx.waitForSignal(signal.name, signal));
-}
-
-/**
- * Runs `body`, and ends with its result. Each move is a signal to send, or a step to wait for. Returns that result, the
- * number of open items, and the first `job` that the next run receives.
- */
-async function play(t, { end, isRestarted }, body, moves) {
-  const name = `f${count++}`;
-  const code = async (input, ctx) => {
-    if (ctx.run > 1) return [input, await ctx.waitForSignal("later", job)];
-    const value = (await body(ctx)) ?? null;
-    return end === "return" ? [value, PROBE] : ctx.continueAsNew(() => value);
-  };
-  const define = (worker) => worker.function(name, { version, uses }, code);
-  const first = node.worker();
-  const execution = await node.start(t, first, define(first));
-  for (const move of moves.split(" ")) {
-    const [signal, payload = "null"] = move.split("=");
-    if (move.includes("@")) await eventOf(execution, "StepAdded", `main.${move}`);
-    else await execution.signal(signal, JSON.parse(payload));
-  }
-  if (isRestarted) {
-    await execution.stopWorker();
-    const second = node.worker({ maxIdleFunctions: 0 });
-    define(second);
-    serve(t, second);
-  }
-  await execution.signal("close");
-  if (end !== "return") {
-    await eventOf(execution, "StepAdded", "main.later@1");
-    // The run has ended already if a signal has gone back.
-    await execution.signal("job", PROBE).catch(() => {});
-  }
-  const [result, received] = await execution.result();
-  const { ledgers } = await node.client.stub.getEffects({ executionId: execution.id, run: 1 });
-  const items = ledgers[0].openItems.filter(({ kind }) => kind === "dropped_signal").length;
-  return { result, items, back: received === PROBE ? null : received };
-}
+const [job, pause, resume, tick] = uses;
 
 /** Each case has its code, its moves, and what differs from no result, no item and no signal that goes back. */
 function cases(table) {
@@ -407,6 +356,46 @@ cases({
       if (beats === 0) await work(ctx, "alarm");
     },
     `${TWO} job=3`,
+    {},
+  ],
+  "the rest of a queue whose entries only closures read": [
+    async (ctx) => {
+      const jobs = [];
+      void on(ctx, job, (item) => void jobs.push(item));
+      await closed(ctx);
+      for (const item of jobs.slice(0, 2)) await ctx.step("work", () => item);
+    },
+    "job=1 job=2 job=3 job=4",
+    { items: 2 },
+  ],
+  "the rest of a queue in an object whose other member a body reads": [
+    (ctx) =>
+      new (class {
+        jobs = [];
+        account = 7;
+        async run() {
+          void (async () => {
+            for (;;) this.jobs.push(await next(ctx));
+          })();
+          await closed(ctx);
+          await ctx.step("work", (item) => item + this.account, this.jobs.shift());
+        }
+      })().run(),
+    TWO,
+    { items: 1 },
+  ],
+  "a queued signal that ends a repeat": [
+    async (ctx) => {
+      const { promise, resolve } = Promise.withResolvers();
+      const jobs = [];
+      void on(ctx, job, (item) => resolve(jobs.push(item)));
+      await ctx.repeat("loop", 0, async () => {
+        await promise;
+        return { done: true, value: null };
+      });
+      await closed(ctx);
+    },
+    "job@1 job=1 close@1",
     {},
   ],
   "the beats of a watchdog": [beside((ctx) => void watch(ctx)), "job job={} job", {}],

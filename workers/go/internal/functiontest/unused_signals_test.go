@@ -439,6 +439,18 @@ func TestWithoutATrialOnlyAListenerHandlesItsSignal(t *testing.T) {
 	contains(t, x.logged(), "no trial can tell whether the signal of main.rounds@1#9.flag@1")
 }
 
+func TestTheRestOfAQueueIsListedIfOnlyClosuresReadItsEntries(t *testing.T) {
+	newFixture(t).runToEnd(endCase{func(_ *fixture, f *flow) int {
+		var queue []int
+		on(f, "item", note, func(_ *flow, n int) { queue = append(queue, n) })
+		gate(f)
+		for _, n := range queue[:min(len(queue), 2)] {
+			orbit.Step(f, "work", func(context.Context, int) (int, error) { return n, nil }, 0).Get()
+		}
+		return 0
+	}, "note=1 note=2 note=3 note=4 item@5", 0, "item@3 item@4"}, "return")
+}
+
 func TestStoredSignalsAreListedIfNoTrialReproducesTheRun(t *testing.T) {
 	var runs atomic.Int32
 	newFixture(t).runToEnd(endCase{func(_ *fixture, f *flow) int {

@@ -32,6 +32,16 @@ type heldList struct {
 	rest   *heldList
 }
 
+// before returns the signal that has preceded this one, or nil.
+func (l *heldList) before(signal *heldSignal) *heldSignal {
+	for ; l != nil && l.rest != nil; l = l.rest {
+		if l.signal == signal {
+			return l.rest.signal
+		}
+	}
+	return nil
+}
+
 // unhandled yields the signals after the last handled one.
 func (l *heldList) unhandled() iter.Seq[*heldSignal] {
 	return func(yield func(*heldSignal) bool) {

@@ -85,7 +85,7 @@ func (v *review) run() (listed []*heldSignal) {
 		switch pending, previous := co.pendingSignals(); {
 		case len(pending) == 0:
 		case v.base != nil && (isWorthTrial || v.trials*len(v.base.script.steps) < cheapTrialSteps):
-			unused := v.judge(pending, previous)
+			unused := v.judge(co, pending, previous)
 			listed, hasHadEffect[source] = append(listed, unused...), len(unused) == 0
 		case co.isListener() && v.ending == v.replay.root && !v.replay.compactLog():
 			v.replay.needsRestart = true
@@ -136,7 +136,7 @@ func (v *review) isCostly() bool {
 
 // judge returns the signals to list of one holder. Each of its signals has led to the next wait, so a trial can omit
 // only the newest.
-func (v *review) judge(pending []*heldSignal, previous *heldSignal) []*heldSignal {
+func (v *review) judge(holder *coroutine, pending []*heldSignal, previous *heldSignal) []*heldSignal {
 	hasEffect := func(index int) bool { return !v.try(pending[:index+1], nil).isSame }
 	if hasEffect(0) {
 		return nil
@@ -149,9 +149,12 @@ func (v *review) judge(pending []*heldSignal, previous *heldSignal) []*heldSigna
 	if v.areOverwritten(unused) {
 		return nil
 	}
-	listed := unused[:count-v.countRepeats(unused, previous)]
+	repeats := v.countRepeats(unused, previous)
+	if repeats > 0 && v.areCounted(unused, previous, holder.held.before(previous)) {
+		repeats = 0
+	}
 	v.unused = append(v.unused, unused...)
-	return listed
+	return unused[:count-repeats]
 }
 
 // verdict is the result of a trial. isSame also means that the main code has waited for its conditions as long.
@@ -227,6 +230,24 @@ func (v *review) countRepeats(unused []*heldSignal, previous *heldSignal) (count
 		count++
 	}
 	return count
+}
+
+// areCounted is true if the code needs two signals, but any two. It then treats them like the entries of a queue.
+func (v *review) areCounted(unused []*heldSignal, previous, earlier *heldSignal) bool {
+	if earlier == nil || earlier.name != previous.name {
+		return false
+	}
+	base := v.base.script
+	first, second, third := base.carrier(earlier), base.carrier(previous), base.carrier(unused[len(unused)-1])
+	if first == nil || first.depth != second.depth {
+		return false
+	}
+	dropFirst := func(s *script) { s.replace(first, second, 2*second.position) }
+	shift := func(s *script) {
+		dropFirst(s)
+		s.replace(second, third, 2*third.position)
+	}
+	return v.try(unused, shift).hasSameSteps && !v.try(append(slices.Clip(unused), previous), dropFirst).hasSameSteps
 }
 
 // replace gives a wait the payload of another, and a new seq. The code reads a branch through the result of its race.

@@ -275,7 +275,8 @@ export class PendingSignals {
       const variation = { omitted: unused.flatMap(keysOf), moved: [wait.key], after: step.key, replacement: result };
       if (!(yield* isSame(ending, variation))) return false;
     }
-    return true;
+    const earlier = previous.previous?.handling;
+    return !earlier || !(yield* areCounted(ending, earlier.wait, wait, unused));
   }
 
   get #handler(): unknown {
@@ -307,6 +308,14 @@ function* areUnused(ending: Ending, signals: Signal[]): Search<boolean> {
   const omitted = signals.flatMap(keysOf);
   if (!(yield* isSame(ending, { omitted }))) return false;
   return ending.omitted.length === 0 || (yield* isSame(ending, { omitted: [...ending.omitted, ...omitted] }));
+}
+
+/** True if the code needs the two signals before these, but any two. It then treats them like the entries of a queue. */
+function* areCounted(ending: Ending, earlier: string, previous: Step, unused: Signal[]): Search<boolean> {
+  const omitted = unused.flatMap(keysOf);
+  if (!(yield* isSame(ending, { omitted, moved: [earlier, previous.key], before: unused[0]!.step.key }))) return false;
+  const single = { omitted: [previous.key, ...omitted], moved: [earlier], after: previous.key };
+  return !(yield* isSame(ending, { ...single, replacement: previous.result }));
 }
 
 const byTurn = (a: Signal, b: Signal): number => a.handling.turn - b.handling.turn;

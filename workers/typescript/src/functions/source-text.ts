@@ -181,7 +181,7 @@ export function storesOf(
   role: Role,
   { helpers, around }: { helpers: string[]; around: unknown[] },
 ): string[][] {
-  const { written, calls, parameters } = analyse(code, role);
+  const { written, calls, parameters } = analyse(withMemberVariables(code), role);
   const namesIn = (text: string): string[] => storesOf(text, "block", { helpers, around: [] }).flat();
   const stores = calls.filter((it) => it.isStatement && it.getsValue && !helpers.includes(it.name));
   const changed = stores.map(({ root, isMethod }) => {
@@ -196,9 +196,17 @@ export function storesOf(
 /** True if the closure names one of these outer variables, or calls a function of the code `around` that does. */
 export function mayRead(closure: string, names: string[], around: unknown): boolean {
   const freeNames = (text: string): string[] => variablesIn(text).filter((name) => !declares(text, name));
-  const own = freeNames(withoutLiterals(closure));
-  const indirect = own.flatMap((name) => freeNames(functionNamed(around, name) ?? ""));
-  return [...own, ...indirect].some((name) => names.includes(name));
+  const own = freeNames(withMemberVariables(withoutLiterals(closure)));
+  const indirect = own.flatMap((name) => freeNames(withMemberVariables(functionNamed(around, name) ?? "")));
+  const contains = (object: string, name: string): boolean => object === "this" && name.startsWith("this$");
+  return [...own, ...indirect].some((it) =>
+    names.some((name) => it === name || contains(it, name) || contains(name, it)),
+  );
+}
+
+/** Makes each field of `this` a variable of its own. A method may use them all, so its call still names `this`. */
+function withMemberVariables(text: string): string {
+  return text.replace(/\bthis\.#?(?!(?:ctx|context|log|logger)\b)([\w$]+)(?![\w$]|\s*\()/g, "this$$$1");
 }
 
 export function declares(code: unknown, name: string): boolean {

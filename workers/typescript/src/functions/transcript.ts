@@ -98,7 +98,10 @@ export class Transcript {
   onEnd(block: Step, entry?: Entry): void {
     if (!this.has(block)) return;
     const outcome = entry && `${entry.action} ${entry.errorCode} ${hash(entry.payload ?? "")}`;
-    this.#add({ block, text: `${block.key} end ${outcome}`, isOptional: true });
+    // A result from outside that ends the block has had an effect, although a trial gets the block's result anyway.
+    const { step, requests } = this.turns.at(-1)!;
+    const isOptional = !step || step.chain().includes(block) || block.chain().some(({ key }) => requests.includes(key));
+    this.#add({ block, text: `${block.key} end ${outcome}`, isOptional });
   }
 
   onDelivery(step: Step, result: StepRecord): void {
@@ -126,8 +129,9 @@ export class Transcript {
 export interface Variation {
   omitted?: string[];
   moved?: string[];
-  /** The moved results follow this one, or else all others. */
+  /** The moved results follow this one, or precede that one. Without either, they follow all others. */
   after?: string;
+  before?: string;
   /** The result that the moved steps get instead of their own. */
   replacement?: StepRecord;
 }
@@ -151,7 +155,7 @@ export class SignalTrial {
     readonly block: string | undefined,
     create: (trial: SignalTrial) => Replay,
   ) {
-    const { omitted = [], moved = [], after, replacement } = variation;
+    const { omitted = [], moved = [], after, before, replacement } = variation;
     this.#omitted = new Set([...omitted, ...lostTimers(original, [...omitted, ...moved])]);
     // A result that the code has given back is not part of the history.
     const turns = original
@@ -159,7 +163,8 @@ export class SignalTrial {
       .filter(({ step, result }) => result && (result.error ?? step!.result === result));
     const movedKeys = new Set(moved);
     const [others, later] = [turns.filter((it) => !movedKeys.has(it.key)), turns.filter((it) => movedKeys.has(it.key))];
-    const index = after ? turns.findIndex(({ key }) => key === after) + 1 : turns.length;
+    const anchor = after ?? before;
+    const index = anchor ? turns.findIndex(({ key }) => key === anchor) + Number(!before) : turns.length;
     const count = turns.slice(0, index).filter(({ key }) => !movedKeys.has(key)).length;
     const replaced = later.map((it) => (replacement ? { ...it, result: { ...replacement, step: it.key } } : it));
     this.#turns = [...others.slice(0, count), ...replaced, ...others.slice(count)].values();

@@ -38,7 +38,7 @@ def spawn(
         except BaseException as error:  # noqa: BLE001 - even SystemExit fails only the activation
             # Outside the loop, this is the garbage collector.
             if replay.loop.is_running() and not (
-                scope.is_closed or replay.failure or replay.listeners.has_ended(scope)
+                scope.is_closed or replay.failure or replay.needs_restart or replay.listeners.has_ended(scope)
             ):
                 replay.on_bug(error)
 

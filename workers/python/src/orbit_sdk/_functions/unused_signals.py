@@ -190,6 +190,8 @@ class _Trials:
         own = by_receiver[unused[0].receiver]
         if candidates and (index := own.index(unused[0])):
             repeats = self._repeats(own[index - 1], unused)
+            if repeats and index > 1 and self._are_counted(own[index - 2], own[index - 1], unused):
+                repeats = set()
             candidates = [it for it in candidates if it not in repeats]
         others = sorted((it[-1] for it in by_receiver.values() if it is not own), key=lambda it: -it.turn)
         for other in others:
@@ -221,6 +223,17 @@ class _Trials:
         newest = [it for it in dict.fromkeys(reversed(alike.values())) if it != first.payload]
         different = {it for it in newest[:MAX_REPEATED_PAYLOADS] if not can_replace(it)}
         return set() if len(different) == MAX_REPEATED_PAYLOADS else {it for it in alike if alike[it] not in different}
+
+    def _are_counted(self, earlier: Receipt, previous: Receipt, unused: list[Receipt]) -> bool:
+        """True if the code needs two signals, but any two. It then treats them like the entries of a queue."""
+
+        def replaced(receipt: Receipt, successor: Receipt) -> pb.FunctionStep:
+            record, source = copy(self._records[receipt.key]), self._records[successor.key]
+            record.payload, record.seq = source.payload, source.seq
+            return record
+
+        keys, shifted = [it.key for it in unused], [replaced(earlier, previous), replaced(previous, unused[0])]
+        return self.is_same(keys, shifted) and not self.is_same([previous.key, *keys], shifted[:1])
 
     def _is_overwritten(self, signals: list[Receipt], other: Receipt) -> bool:
         """True if they would have an effect just after the other signal, but none just before it."""
