@@ -275,8 +275,8 @@ export class PendingSignals {
       const variation = { omitted: unused.flatMap(keysOf), moved: [wait.key], after: step.key, replacement: result };
       if (!(yield* isSame(ending, variation))) return false;
     }
-    const earlier = previous.previous?.handling;
-    return !earlier || !(yield* areCounted(ending, earlier.wait, wait, unused));
+    const earlier = previous.previous?.handling.wait;
+    return !earlier || namePath(earlier) !== namePath(wait.key) || !(yield* areCounted(ending, earlier, wait, unused));
   }
 
   get #handler(): unknown {
