@@ -12,7 +12,7 @@ from .history import SDK_STATEMENT
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
 from .order import misordered
-from .program import CONCURRENT_FORMS, HOLDERS, LAST_LISTENERS, LISTENERS, Form, walk
+from .program import CONCURRENT_FORMS, HOLDERS, LAST_LISTENERS, LISTENERS, Form, Statement, walk
 
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
@@ -187,6 +187,14 @@ def _signals_received(expected: Expectation, seen: Observation) -> Iterator[Viol
         received.add(payload)
 
 
+def _in_writing_branches(statements: list[Statement]) -> set[int]:
+    """The statements in the branches of `ctx.race` that change a variable from a block. No signal goes back there."""
+    races = (it for it in statements if it.form in (Form.RACE, Form.RACE_TIMER))
+    branches = (list(walk(block)) for race in races for block in race.blocks)
+    writers = (Form.OUTER_FLAG, Form.OUTER_TOTAL)
+    return {it.id for branch in branches if any(it.form in writers for it in branch) for it in branch}
+
+
 def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
     for payload in seen.redelivered_signals:
         yield Violation(Kind.WRONG_SIGNAL, f"{payload} has reached a listener, and also the next run")
@@ -211,9 +219,10 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     received |= {payload for _, payload in valid if payload in seen.stranded_signals}
     # Go cannot rule out that a closure has read the signal of a helper, and so does not give it back.
     listable = {*LISTABLE_FORMS, *([Form.SELECT_HELPERS] if Form.CLOSURE in forms.values() else [])}
+    in_writing_branches = _in_writing_branches(statements)
     for id, payload in valid:
         # A failure leaves the other tasks behind, and the end of their scope stops them.
-        may_be_listed = id in in_tasks or (forms[id] in listable and payload not in used)
+        may_be_listed = id in in_tasks or ((forms[id] in listable or id in in_writing_branches) and payload not in used)
         if payload in seen.listed_signals and not may_be_listed:
             yield Violation(Kind.NEEDLESS_ITEM, f"statement {id} ({forms[id]}) has handled {payload}")
     if seen.accepted_signals == seen.buffered_signals + len(received) + malformed:

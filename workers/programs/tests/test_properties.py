@@ -115,6 +115,16 @@ def test_listed_signal_does_not_reach_a_later_wait():
     assert kinds(code, replace(seen, doubled_signals=[5000])) == {Kind.NEEDLESS_ITEM}
 
 
+def test_loser_may_be_listed_only_in_a_branch_that_changes_a_variable_from_a_block():
+    def verdict(form):
+        code = program(statement("race_timer", 1, [statement("select_no_cancel", 2), statement(form, 3, [], [])]))
+        signals = {"consumed_signals": [(2, 1000), (2, 2000)], "listed_signals": [2000]}
+        seen = completed(1001, reports=[("0/2", 1000)], accepted_signals=2, **signals)
+        return Kind.NEEDLESS_ITEM in kinds(code, seen)
+
+    assert verdict("catch") and not verdict("outer_total")
+
+
 def test_open_item_is_a_loss_unless_concurrent_code_can_explain_it():
     def is_lost(form):
         code = program(statement("race", 1, [], [statement(form, 2, [statement("wait", 3)])]))
