@@ -59,6 +59,8 @@ class Observation:
     """The listed signals that have also gone back to the buffer."""
     open_items: list[int] = field(default_factory=list)
     """The signals that a block has taken before a further step, and that the node lists because it was stopped."""
+    kept_signals: list[int] = field(default_factory=list)
+    """Like `open_items`, but without a further step. They did not go back, because the block may store them."""
     stranded_signals: list[int] = field(default_factory=list)
     """The open items that no code could report: another scope has acted, and then a block around both was stopped."""
     was_listed: bool = False
@@ -127,8 +129,8 @@ def _doubled_signals(events: Sequence[Event]) -> Iterator[Any]:
             outputs[event["step"]] = event.get("output")
 
 
-def _open_items(events: Sequence[Event]) -> Iterator[tuple[int, bool]]:
-    """Each payload, and whether it is stranded."""
+def _open_items(events: Sequence[Event]) -> Iterator[tuple[int, bool, bool]]:
+    """Each payload, whether a step has followed it, and whether it is stranded."""
     # For each wait, its payload and the steps that were added after it.
     taken: dict[str, tuple[Any, list[str]]] = {}
     waits: set[str] = set()
@@ -149,8 +151,8 @@ def _open_items(events: Sequence[Event]) -> Iterator[tuple[int, bool]]:
         elif event["type"] in ("StepCancelled", "StepFailed"):
             for wait, (payload, later) in taken.items():
                 inside = [it for it in later if it.startswith(f"{step}.")]
-                if inside and wait.startswith(f"{step}."):
-                    yield payload, event["type"] == "StepCancelled" and _is_stranded(wait, inside)
+                if wait.startswith(f"{step}."):
+                    yield payload, bool(inside), event["type"] == "StepCancelled" and _is_stranded(wait, inside)
 
 
 def _is_stranded(wait: str, later: Sequence[str]) -> bool:
@@ -175,8 +177,9 @@ def read_history(events: Sequence[Event]) -> Observation:
         listed_signals=list(_listed_signals(events)),
         doubled_signals=list(_doubled_signals(events)),
         redelivered_signals=list(_redelivered_signals(runs)),
-        open_items=[payload for payload, _ in open_items],
-        stranded_signals=[payload for payload, is_stranded in open_items if is_stranded],
+        open_items=[payload for payload, has_step, _ in open_items if has_step],
+        kept_signals=[payload for payload, has_step, _ in open_items if not has_step],
+        stranded_signals=[payload for payload, _, is_stranded in open_items if is_stranded],
     )
     # A new run begins by receiving the buffered signals of the last one again.
     is_carried = False

@@ -21,6 +21,7 @@ REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
 LEFTOVER_FORMS = (*LAST_LISTENERS, *HOLDERS)
 # The signal of a plain prefetch must go back to the buffer instead.
 LISTABLE_FORMS = tuple(form for form in LEFTOVER_FORMS if form is not Form.PREFETCH)
+NATIVE_SELECTS = (Form.SELECT_NATIVE, Form.SELECT_NO_CANCEL, Form.SELECT_HELPERS, Form.SELECT_GROUP)
 
 # The SDKs refuse to retire a step that a signal has overlapped. An old worker can record that after the check.
 RETIRED_OVERLAP = "has received a signal during the retired step"
@@ -216,6 +217,9 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     in_tasks = {inner.id for it in statements if it.form in CONCURRENT_FORMS for inner in walk((it,))}
     concurrent = in_tasks | {it.id for it in statements if it.form in LISTENERS}
     received |= {payload for id, payload in valid if id in concurrent and payload in seen.open_items}
+    # TypeScript cannot rule out that a branch with concurrent tasks stores the signal of a native race's loser.
+    losers = {it for it in in_tasks if forms[it] in NATIVE_SELECTS}
+    received |= {payload for id, payload in valid if id in losers and payload in seen.kept_signals}
     received |= {payload for _, payload in valid if payload in seen.stranded_signals}
     # Go cannot rule out that a closure has read the signal of a helper, and so does not give it back.
     listable = {*LISTABLE_FORMS, *([Form.SELECT_HELPERS] if Form.CLOSURE in forms.values() else [])}

@@ -43,7 +43,8 @@ def test_step_follows_a_held_signal_only_after_its_release():
     wait = "main.block@1.wait1@1"
     events = [f"ResultReleased {wait}", "StepAdded main.block@1.step2@1"]
     assert read(*START, *taken(wait), *events, "StepCancelled main.block@1").open_items == [1000]
-    assert read(*START, *taken(wait), *reversed(events), "StepCancelled main.block@1").open_items == []
+    seen = read(*START, *taken(wait), *reversed(events), "StepCancelled main.block@1")
+    assert (seen.open_items, seen.kept_signals) == ([], [1000])
 
 
 def test_flag_that_is_released_after_its_read_is_not_read():
