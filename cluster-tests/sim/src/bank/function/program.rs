@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::bank::execution::{items, text};
 use crate::bank::pick;
+use crate::bank::worker::TASK_TIMEOUT_MS;
 
 /// The length of the longest text that is a legal output.
 pub(super) const TEXT_BYTES_MAX: u64 = (2 << 20) - 2;
@@ -41,7 +42,8 @@ pub(in crate::bank) fn translate(steps: &[Value], shop: &str, rng: &mut SmallRng
 
 /// The code of a compensation that is a workflow.
 pub(in crate::bank) fn refund() -> String {
-    json!([[step("refund", "1", json!({"kind": "inline", "retry": {"initial_delay_ms": 100}}), json!({}))]]).to_string()
+    let spec = json!({"kind": "inline", "timeout_ms": TASK_TIMEOUT_MS, "retry": {"initial_delay_ms": 100}});
+    json!([[step("refund", "1", spec, json!({}))]]).to_string()
 }
 
 fn step(name: &str, id: &str, spec: Value, input: Value) -> Operation {
