@@ -376,10 +376,9 @@ impl Router {
     ) {
         let (except, mut taken_over) = rerun.unzip();
         for id in ids.iter().rev().take(OTHERS_MAX) {
-            let (except, keys) = (except.clone(), taken_over.clone().unwrap_or_default());
-            let Ok(mut found) =
-                self.shard(id).read(FindRepeats::Other { id: id.clone(), except, taken_over: keys }).await
-            else {
+            let keys = taken_over.clone().unwrap_or_default();
+            let read = FindRepeats::Other { id: id.clone(), except: except.clone(), taken_over: keys };
+            let Ok(mut found) = self.shard(id).read(read).await else {
                 report.add_unknown(id, "it could not be checked");
                 continue;
             };
