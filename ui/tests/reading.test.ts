@@ -7,6 +7,7 @@ import type { Locator } from "playwright-core";
 import { takeTask } from "./fixture/activation.ts";
 import { MARKUP, openInvoice, suspendedPayout } from "./fixture/seed.ts";
 import { startShop } from "./fixture/shop.ts";
+import { eventually } from "./support/eventually.ts";
 import { ORBIT } from "./support/node.ts";
 
 const { client, uiTest, stop } = await startShop();
@@ -18,12 +19,17 @@ const STACK = `Traceback (most recent call last):
     return printers[parcel.depot].send(label)
 KeyError: '${MARKUP}'`;
 
-/** True if the element's text is cut off at its right, or needs scrolling sideways. */
+/** True if the element's visible text is cut off at its right, or needs scrolling sideways. */
 function isClipped(locator: Locator) {
   return locator.evaluate((element) => {
     const range = document.createRange();
-    range.selectNodeContents(element);
-    const right = range.getBoundingClientRect().right - 1;
+    const texts = document.createTreeWalker(element, NodeFilter.SHOW_TEXT);
+    let right = 0;
+    while (texts.nextNode()) {
+      if (texts.currentNode.parentElement?.closest(".visually-hidden")) continue;
+      range.selectNodeContents(texts.currentNode);
+      right = Math.max(right, range.getBoundingClientRect().right - 1);
+    }
     for (let box: Element | null = element; box; box = box.parentElement) {
       if (getComputedStyle(box).overflowX !== "visible" && right > box.getBoundingClientRect().right) return true;
     }
@@ -123,7 +129,12 @@ uiTest("the key columns fit on a phone", async (tab) => {
   const { batch_id } = await client.post<{ batch_id: string }>("executions:batch", batch);
   await client.post("webhooks", { name: "supplier-deliveries", settings: { scheme: "github", workflow: "restock" } });
   await fetch(`${client.url}/hooks/supplier-deliveries`, { method: "POST", body: "{}" });
-  await client.post("backups");
+  const backup = await client.post<{ id: string }>("backups");
+  // Only a complete backup has a restore point and a button.
+  await eventually("the backup", async () => {
+    const { backups } = await client.get<{ backups: { id: string; status: string }[] }>("backups");
+    return backups.some(({ id, status }) => id === backup.id && status === "COMPLETE");
+  });
   await tab.page.setViewportSize({ width: 375, height: 800 });
   for (const [route, name, column] of [
     ["executions", "Executions", "Why"],
