@@ -145,6 +145,8 @@ class _Interpreter:
             case Form.BATCH:
                 self._report_each(it, label)
                 return v
+            case Form.BACKLOG:
+                return self._effect(it, label, v + self._count(it, f"{label}.taken"))
             case Form.GATE:
                 self._report(it, label)
                 return v

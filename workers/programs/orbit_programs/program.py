@@ -93,6 +93,7 @@ class Form(StrEnum):
     BATCH = auto()
     STORE = auto()
     QUEUE = auto()
+    BACKLOG = auto()
 
 
 CHARGES = (Form.STEP, Form.CALL, Form.CLOSURE, Form.DEFAULT_PARAMETER, Form.CAMEL_CASE)
@@ -105,9 +106,10 @@ LAST_LISTENERS = (Form.FLAG, Form.TALLY, Form.GUARD, Form.STALL)
 asks if a tally is empty. A guard declines signals during that sleep, and a stall blocks for ever after its first."""
 PREFETCHES = tuple(form for form in Form if form.startswith("prefetch"))
 """Helpers whose results the main code never reads."""
-HOLDERS = (*PREFETCHES, Form.BATCH, Form.STORE, Form.QUEUE)
+HOLDERS = (*PREFETCHES, Form.BATCH, Form.STORE, Form.QUEUE, Form.BACKLOG)
 """Background code that begins with the body, and can hold signals without an effect at its end. A batch reports only
-full groups of signals. The main code reports a stored signal, or the first of a queue, once."""
+full groups of signals. The main code reports a stored signal, or the first of a queue, once. Of a backlog, it takes
+at most two entries, and reports only their number."""
 LISTENERS = tuple(form for form in Form if form.startswith("listen"))
 CONCURRENT_FORMS = (Form.FAN_OUT, Form.AS_COMPLETED, Form.GATHER, Form.TASK_GROUP)
 REPEATED = (Form.LOOP, Form.REPEAT, Form.FAN_OUT, Form.AS_COMPLETED)
@@ -118,7 +120,7 @@ OWN_SIGNALS = {
     Form.COUNT: "vote",
     Form.DEADLINE: "bid",
     **dict.fromkeys(HOLDERS, "spare"),
-    **dict.fromkeys((Form.PREFETCH_BATCH, Form.BATCH, Form.QUEUE), "part"),
+    **dict.fromkeys((Form.PREFETCH_BATCH, Form.BATCH, Form.QUEUE, Form.BACKLOG), "part"),
 }
 
 Block = tuple["Statement", ...]

@@ -196,6 +196,16 @@ def _in_writing_branches(statements: list[Statement]) -> set[int]:
     return {it.id for branch in branches if any(it.form in writers for it in branch) for it in branch}
 
 
+def _backlogs(expected: Expectation, seen: Observation) -> Iterator[tuple[list[int], int]]:
+    """The signals of a backlog in each run, and the number that the code has taken."""
+    ids = {it.label: it.statement.id for it in expected.actions if it.statement.form is Form.BACKLOG}
+    counts = dict(seen.reports)
+    for run in seen.runs:
+        consumed = [it for it in run.signals.values() if it.is_consumed]
+        for label in ids.keys() & run.reports.keys():
+            yield [it.payload for it in consumed if it.takes[-1].statement == ids[label]], -counts[label]
+
+
 def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
     for payload in seen.redelivered_signals:
         yield Violation(Kind.WRONG_SIGNAL, f"{payload} has reached a listener, and also the next run")
@@ -206,7 +216,11 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     malformed = len(seen.consumed_signals) - len(valid)
     forms = {SDK_STATEMENT: Form.WAIT} | {it.id: it.form for it in case.program.statements()}
     used = {payload for _, payload in _received(expected, seen)} | set(seen.read_signals)
+    backlogs = list(_backlogs(expected, seen))
+    used |= {payload for payloads, taken in backlogs for payload in payloads[:taken]}
     received = used | set(seen.listed_signals)
+    # If the code has taken one entry and ignored its payload, the others look like repetitions of it.
+    received |= {payload for payloads, taken in backlogs if taken == 1 for payload in payloads}
     # A late signal of a tally may only repeat an earlier one.
     received |= {payload for id, payload in valid if forms[id] is Form.TALLY and seen.read_signals}
     # A redrive would continue the helper with its signal.

@@ -85,7 +85,7 @@ def _inline_mocks(it: Statement) -> Iterator[tuple[str, dict[str, Any]]]:
         yield it.name, {"output": QUOTE}
     if it.form is Form.CANCEL_STEP:
         yield f"hold{it.id}", {"output": CHARGE}
-    if it.form is Form.COUNT:
+    if it.form in (Form.COUNT, Form.BACKLOG):
         yield f"work{it.id}", {"output": CHARGE}
     if it.form is Form.DECLINE:
         yield it.name, {"error": {"code": FAILURE_CODE, "retryable": False}}
