@@ -46,7 +46,7 @@ impl<'a> Selection<'a> {
     /// A failure lasts only if it came before `handled_before`, so that the code went on after it.
     fn has_lasting_result(&self, node: &Node<'a>, handled_before: Seq) -> bool {
         let is_handled = || self.origin.tables.result_seq(&node.key, node.unit).is_some_and(|it| it < handled_before);
-        (node.unit.status == Status::Succeeded || node.unit.handled && is_handled())
+        (matches!(node.unit.status, Status::Succeeded | Status::Skipped) || node.unit.handled && is_handled())
             && !self.is_abandoned(node)
             && !self.contains_chosen(node)
             && self.is_intact(node, &node.key)

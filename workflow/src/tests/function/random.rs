@@ -212,6 +212,34 @@ proptest! {
     }
 
     #[test]
+    fn rerun_of_a_sequence_keeps_all_steps_before_the_chosen_one(specs in prop::collection::vec(0..SPECS.len(), 1..6)) {
+        let mut origin = activated();
+        // Without any work to keep, the function would begin anew.
+        origin.add("main.first@1", TASK).succeed("main.first@1", "1");
+        let mut kept = Vec::new();
+        // A step with `always` runs again.
+        for spec in specs.into_iter().map(|index| SPECS[index]).filter(|spec| !spec.contains("always")) {
+            let step = format!("main.s{}@1", kept.len());
+            origin.add(&step, spec);
+            match serde_json::from_str::<serde_json::Value>(spec).unwrap()["kind"].as_str().unwrap() {
+                "task" | "inline" => _ = origin.succeed(&step, "1"),
+                "await" => _ = origin.signal("go", "1"),
+                "scope" => _ = origin.returns(&step, "1"),
+                "race" => _ = origin.add(&format!("{step}.a@1"), TASK).succeed(&format!("{step}.a@1"), "1"),
+                "repeat" => _ = origin.returns(&format!("{step}#1"), r#"{"done":true}"#),
+                _ => {
+                    origin.now_ms += 5;
+                    origin.attempt(TimerDue { timer: &step });
+                }
+            }
+            kept.push(step);
+        }
+        origin.add("main.last@1", TASK).succeed("main.last@1", "1").returns("main", "1");
+        let again = origin.rerun(MAIN, "last").unwrap();
+        prop_assert!(kept.iter().all(|step| again.run.state().unit(step).is_some_and(Unit::is_resolved)));
+    }
+
+    #[test]
     fn function_makes_the_calls_and_compensations_of_its_document(
         steps in prop::collection::vec((any::<bool>(), any::<bool>(), 0..5_u8), 1..7),
     ) {

@@ -48,6 +48,15 @@ fn rerun_keeps_what_cannot_depend_on_the_chosen_step() {
 }
 
 #[test]
+fn rerun_keeps_a_skipped_step_and_the_work_after_it() {
+    let mut origin = activated();
+    origin.add("main.fraud@1", r#"{"kind":"value","digest":"skipped"}"#).call("main.pack@1", TASK);
+    let again = origin.call("main.ship@1", TASK).returns("main", "1").rerun(MAIN, "ship").unwrap();
+    assert_eq!(again.journal(), ["main.fraud@1", "main.pack@1"]);
+    assert_eq!(again.run.state().unit("main.fraud@1").unwrap().status, Status::Skipped);
+}
+
+#[test]
 fn rerun_resumes_a_loop_at_the_chosen_step() {
     let mut origin = activated();
     origin.add("main.l@1", r#"{"kind":"repeat"}"#);
