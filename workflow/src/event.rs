@@ -256,7 +256,7 @@ list::events! {
         #![serde(default, skip_serializing_if = "Option::is_none")]
         dedup_id: Option<String>,
     } + {
-        /// The time at which an earlier run received it, if that run ordered its results.
+        /// The time from which a function counts it: its arrival in an earlier run, or the cluster's restore point.
         arrived_at_ms: u64,
     }
     /// An `await` consumed a signal.

@@ -26,6 +26,12 @@ impl ClusterPause {
         is_running(&self.0.borrow())
     }
 
+    /// The time of the restore point, until timers run again.
+    pub(crate) fn restore_point_ms(&self) -> Option<u64> {
+        let record = self.0.borrow();
+        (!is_running(&record)).then_some(record.time_ms)
+    }
+
     /// Ends the pause if the stored record says so.
     pub(crate) fn update(&self, stored: RestoreRecord) {
         self.0.send_if_modified(|known| {

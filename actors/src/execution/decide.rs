@@ -449,6 +449,7 @@ impl ExecutionActorState {
         let Some(LoadedRun { run, notes, .. }) = self.loaded.as_mut() else { return };
         run.set_continues_children(format::continues_children(self.context.formats.current()));
         run.set_keeps_ledger(self.context.formats.current() >= format::LEDGER);
+        run.set_restore_point(self.context.pause.restore_point_ms());
         run.set_batch_events_max(commit.reduced_size.unwrap_or(BATCH_EVENTS_MAX));
         if !run.definition().attributes.is_empty() {
             let (definitions, current) = (self.context.definitions.clone(), run.definition().clone());

@@ -46,6 +46,7 @@ pub struct Run {
     pub(super) continues_children: bool,
     pub(super) keeps_ledger: bool,
     pub(super) needs_admission: bool,
+    pub(super) restore_point_ms: Option<u64>,
     pub(super) next_definition: Option<NextDefinition>,
     pub(super) batch_events_max: usize,
 }
@@ -119,6 +120,7 @@ impl Run {
             continues_children: false,
             keeps_ledger: false,
             needs_admission: false,
+            restore_point_ms: None,
             next_definition: None,
             batch_events_max: BATCH_EVENTS_MAX,
         }
@@ -152,6 +154,17 @@ impl Run {
     /// While this is set, the run may store what cluster format 6 adds: late results, and corrected items.
     pub fn set_keeps_ledger(&mut self, keeps_ledger: bool) {
         self.keeps_ledger = keeps_ledger;
+    }
+
+    /// While this is set, a function's signals count from that time, because the lost cluster may have had them since.
+    pub fn set_restore_point(&mut self, at_ms: Option<u64>) {
+        self.restore_point_ms = at_ms;
+    }
+
+    /// The time from which a new signal counts, unless that is now.
+    pub(super) fn earlier_arrival_ms(&self) -> Option<u64> {
+        let tables = &self.state.tables;
+        self.restore_point_ms.filter(|_| tables.orders_results()).map(|at_ms| tables.not_before_last_arrival(at_ms))
     }
 
     /// Gives the run its whole history for the next command, which needs it to check a corrected input.

@@ -78,7 +78,8 @@ impl Command for SendSignal {
             return Err(Refusal::SignalBufferFull);
         }
         let accepted = Accepted { run: state.head.run, seq: state.head.seq + 1 };
-        context.emit(SignalReceived { signal: self.name, payload, dedup_id: self.dedup_id, arrived_at_ms: None });
+        let arrived_at_ms = context.run.earlier_arrival_ms();
+        context.emit(SignalReceived { signal: self.name, payload, dedup_id: self.dedup_id, arrived_at_ms });
         Ok(accepted)
     }
 }

@@ -145,6 +145,12 @@ impl NewerTables {
         state.head.unconsumed_signals > 0 && self.orders_results() || self.held_steps(function).next().is_some()
     }
 
+    /// The later of this time and that of the newest signal. Arrivals must keep the order of the history.
+    pub(crate) fn not_before_last_arrival(&self, at_ms: u64) -> u64 {
+        let later = std::iter::successors(Some(arrival_key(at_ms)), |key| self.arrivals.key_after("", key));
+        later.last().and_then(|key| key.parse().ok()).unwrap_or(at_ms)
+    }
+
     /// The position of a time, if a signal has arrived since.
     pub(crate) fn position_of_time(&self, at_ms: u64) -> Option<Position> {
         let next = self.arrivals.key_after("", &arrival_key(at_ms))?;

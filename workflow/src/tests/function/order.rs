@@ -95,6 +95,22 @@ fn overdue_timer_wins_a_race_only_against_later_signals() {
 }
 
 #[test]
+fn signal_that_is_repeated_after_a_restore_wins_against_an_overdue_sleep() {
+    for (is_restored, expected) in
+        [(true, r#"{"value":2,"winner":"vote"}"#), (false, r#"{"value":null,"winner":"end"}"#)]
+    {
+        let mut run = with_two_signals();
+        let restore_point_ms = run.now_ms;
+        // The cut of a shard can be a little later than the restore point.
+        run.after_ms(1).signal("close", "1");
+        run.request(&[("r@1", RACE), ("r@1.vote@1", VOTE), ("r@1.end@1", SLEEP)]);
+        run.run.set_restore_point(is_restored.then_some(restore_point_ms));
+        assert_eq!(run.after_ms(60_000).signal("go", "2").result_of("main.r@1"), expected);
+        assert_eq!(run.request(&[]).returns("main", "1").output(), "1");
+    }
+}
+
+#[test]
 fn overdue_timer_precedes_a_later_signal_outside_a_race() {
     let mut run = activated();
     let deadline = &until(run.now_ms + 5);
