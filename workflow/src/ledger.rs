@@ -18,7 +18,7 @@ mod scopes;
 mod signals;
 mod trigger;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
 pub use fold::LedgerFold;
 pub use note::{Note, Resolution, is_failure_settled, stored_notes};
@@ -26,7 +26,7 @@ pub(crate) use signals::REDELIVERED;
 pub use trigger::may_open_item;
 
 use crate::event::Seq;
-use crate::key::Key;
+use crate::key::{self, Key};
 
 /// The effects, signals and items of one run, each in the order of their first event.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -188,6 +188,8 @@ pub struct Handover {
     pub to: String,
     /// The units whose results it has kept.
     pub units: BTreeSet<Key>,
+    /// True if it is the origin of a cancelled rerun, and takes back all work that the rerun has kept.
+    pub is_release: bool,
 }
 
 impl Item {
@@ -214,16 +216,26 @@ impl Ledger {
         self.items.iter().filter(|item| item.resolution.is_none() && item.kind != ItemKind::Failure)
     }
 
+    /// The effects that an operator may have undone, each with the unit or block whose compensation was settled.
+    pub(crate) fn undone_by_hand(&self) -> impl Iterator<Item = (&EffectRow, &str)> {
+        let is_settled = |item: &&Item| matches!(item.resolution, Some(Resolution::Settled { .. }));
+        let undos = self.items.iter().filter(|item| item.kind == ItemKind::FailedUndo);
+        let scopes: HashSet<&str> = undos.filter(is_settled).map(|item| &*item.unit).collect();
+        let in_force = self.effects.iter().filter(|row| row.may_be_in_force);
+        in_force.filter_map(move |row| Some((row, key::chain(&row.unit).find(|scope| scopes.contains(scope))?)))
+    }
+
     /// True for a cancelled rerun that has no effect of its own in force or in doubt, and has undone no work that it
     /// kept. Its origin is then as it was.
     #[must_use]
     pub fn releases_origin(&self) -> bool {
         self.open_items().any(|item| item.kind == ItemKind::CancelledRerun)
+            && self.undone_by_hand().next().is_none()
             && self.effects.iter().all(|row| match row.receiver {
                 Receiver::Kept => !row.may_be_undone(),
                 // Only a child's own ledger tells what it has left behind.
                 Receiver::Children(_) => false,
-                Receiver::Task(_) | Receiver::Signal(_) => !row.may_be_in_force || crate::key::is_undo(&row.unit),
+                Receiver::Task(_) | Receiver::Signal(_) => !row.may_be_in_force || key::is_undo(&row.unit),
             })
     }
 }

@@ -15,8 +15,9 @@ use crate::definition::ancestors::is_in_handler;
 use crate::definition::extras::LoadedDefinition;
 use crate::definition::{Definition, Step};
 use crate::event::working::Event;
-use crate::function::function_of;
+use crate::function::{function_of, is_added};
 use crate::key::{self, COMPENSATE, Key, ROOT};
+use crate::ledger::Ledger;
 use crate::state::run_state::RunState;
 use crate::state::{Execution, Status, UndoOutcome, Unit};
 use crate::suggestion::nearest;
@@ -50,6 +51,22 @@ pub struct RerunPlan {
     pub compensable_step: Option<String>,
     /// True if a kept step depends on one that runs again. Versions before 0.9.0 would not wait for that one.
     pub skips_ahead: bool,
+}
+
+impl RerunPlan {
+    /// Refuses to keep work whose skipped compensation an operator has settled. `ledger` is that of the origin.
+    ///
+    /// # Errors
+    /// The reason, for the user.
+    pub fn check_settled(&self, ledger: &Ledger) -> Result<(), String> {
+        let kept: HashSet<&Key> = self.kept_units.iter().collect();
+        let Some((_, scope)) = ledger.undone_by_hand().find(|(row, _)| kept.contains(&row.unit)) else { return Ok(()) };
+        let from = if is_added(scope) { scope } else { key::last_segment(scope).id };
+        Err(format!(
+            "the compensation of `{scope}` was settled, so its work may have been undone by hand; rerun from `{from}` \
+             or earlier"
+        ))
+    }
 }
 
 /// A unit of the origin that the new run receives.

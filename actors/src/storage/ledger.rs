@@ -173,7 +173,7 @@ pub(crate) fn rerun_origin(annotations: &[RunAnnotation]) -> Option<&RerunOrigin
 fn handover(record: &RunRecord, head: &Head) -> Option<Handover> {
     let next = record.successor.as_ref().filter(|next| !next.is_pending && next.linked_at_seq == head.seq)?;
     let units: BTreeSet<_> = next.kept_units.iter().map(|unit| unit.as_str().into()).collect_tree();
-    Some(Handover { to: next.execution_id.clone(), units })
+    Some(Handover { to: next.execution_id.clone(), units, is_release: next.is_released })
 }
 
 /// The open items of a ledger that ends at the event `seq`, as a mark stores them.

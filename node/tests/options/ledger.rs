@@ -232,6 +232,41 @@ fn cancelled_rerun_with_an_effect_is_listed_in_place_of_its_origin() {
 }
 
 #[test]
+fn rerun_keeps_no_charge_whose_skipped_refund_was_settled() {
+    let shop = Shop::new(&[&document("order", SAGA)]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.run("cancel o --force");
+    shop.ends("o", "CANCELLED");
+    assert_eq!(shop.settle("o"), json!(["1/failed_undo:charge"]));
+    let refused = shop.send("executions/o/rerun", json!({"from_step": "ship"}));
+    assert_says(refused.text(), "undone by hand; rerun from `charge`");
+    shop.run("rerun o --from charge");
+    shop.succeed("charge");
+}
+
+#[test]
+fn rerun_that_releases_its_origin_asks_for_no_refund_of_kept_work() {
+    let shop = Shop::new(&[&document("order", SAGA)]);
+    for id in ["delivered", "stopped"] {
+        shop.start("order", id);
+        shop.succeed("charge");
+        if id == "delivered" {
+            shop.succeed("ship");
+            shop.ends(id, "COMPLETED");
+        } else {
+            shop.run("cancel stopped --force");
+            shop.ends(id, "CANCELLED");
+        }
+        shop.run(&format!("rerun {id} --from ship --id {id}-again"));
+        shop.run(&format!("cancel {id}-again --force"));
+    }
+    eventually("one refund", || (shop.ids("problem=compensation_failed") == ["stopped"]).then_some(()));
+    assert_eq!(shop.open_items("stopped"), ["1/failed_undo:charge"]);
+    shop.verify();
+}
+
+#[test]
 fn advice_for_a_failure_is_an_action_that_is_accepted() {
     let shop = Shop::new(&[&document("saga", SAGA), &document("plain", "steps: [{id: ship, task: t}]")]);
     shop.start("saga", "refunded");

@@ -143,6 +143,7 @@ impl World<'_> {
         let corrected = step.input.as_ref().map(|sent| accept_input(&definition, NEWEST_RULES, sent.0.clone()));
         let corrected = corrected.transpose().map_err(Refusal::InvalidInput)?;
         let plan = self.plan(at, &definition, step, corrected.as_ref());
+        let plan = plan.and_then(|plan| plan.check_settled(&self.ledger(at)).map(|()| plan));
         let plan = plan.map_err(|reason| Rejection::because("INVALID_REQUEST", reason))?;
         let origin = &self.runs[at.0].run;
         let affected = AffectedWork::of_units(&origin.facts(self.now_ms), &plan.repeated_units);
@@ -150,7 +151,8 @@ impl World<'_> {
         let Some(recovered) = self.consent(at, &affected, &definition, step.on_repeat) else { return Ok(skipped()) };
         let start = StartRun { kept: plan.events, is_rerun: true, ..StartRun::new(Start::with_input(input)) };
         self.start_run(&id, &definition, start, None)?;
-        self.runs[at.0].handover = Some(Handover { to: id, units: plan.kept_units.into_iter().collect() });
+        let units = plan.kept_units.into_iter().collect();
+        self.runs[at.0].handover = Some(Handover { to: id, units, is_release: false });
         self.recoveries.push(Recovered { input: corrected, ..recovered });
         Ok(Value::Null)
     }

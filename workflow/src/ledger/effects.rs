@@ -45,7 +45,8 @@ impl LedgerFold {
             let mut row = self.row(request, last_handler_effect);
             let item = self.item(request, &row, &mut ledger.is_pending);
             let abandoned = self.abandoned_undo(&row, has_compensation);
-            row.owner = owner(&row.unit);
+            let origin = handover.filter(|it| it.is_release && row.receiver == Receiver::Kept);
+            row.owner = origin.map(|it| it.to.clone()).or_else(|| owner(&row.unit));
             if let Some(scope) = abandoned {
                 row.state = EffectState::UndoFailed;
                 let common = failed_undos.entry(scope).or_insert_with(|| row.owner.clone());

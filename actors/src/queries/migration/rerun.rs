@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use workflow::command::Start;
 use workflow::event::Parent;
 use workflow::internal::CollectTree;
+use workflow::internal::ledger::Ledger;
 use workflow::internal::working::{
     AffectedWork, Recorded, RedriveOptions, Run, StartRun, function_of, plan_corrected_rerun, plan_rerun,
 };
@@ -114,6 +115,8 @@ impl ShardRead for PlanRerun {
                 None => plan_rerun(run.state(), run.definition(), &definition, from).map(|plan| (plan, Vec::new())),
             };
             let (plan, uncorrected) = plan.map_err(|message| Error::new(Code::InvalidRequest, message))?;
+            let ledger = run.ledger(fold_of(shard, &run)?, None);
+            plan.check_settled(&ledger).map_err(|message| Error::new(Code::InvalidRequest, message))?;
             begun?;
             if plan.skips_ahead {
                 shard.formats.allows(format::SAFE_RECOVERY)?;
@@ -133,7 +136,7 @@ impl ShardRead for PlanRerun {
                 parent: head.parent.clone(),
                 compensable_step: plan.compensable_step,
                 repeats: Repeats::keeping(shard, &run, AffectedWork { uncorrected, ..affected }, &definition)?,
-                handed_over: units_with_items(shard, &run, &plan.kept_units)?,
+                handed_over: units_with_items(shard, &ledger, &plan.kept_units),
             };
             let events = plan.events.into_iter().map(|event| WireEvent(Recorded { seq: 1, timestamp_ms: 0, event }));
             Ok(RerunSource {
@@ -160,14 +163,13 @@ fn partly_undone_function(run: &Run, kept: &[Key]) -> Option<String> {
 }
 
 /// Those of the `kept` units that lie within an open item. The items of any further ones stay with the origin.
-fn units_with_items(context: &Context, run: &Run, kept: &[Key]) -> Result<Vec<String>> {
+fn units_with_items(context: &Context, ledger: &Ledger, kept: &[Key]) -> Vec<String> {
     if context.formats.current() < format::LEDGER {
-        return Ok(Vec::new());
+        return Vec::new();
     }
-    let ledger = run.ledger(fold_of(context, run)?, None);
     let scopes: BTreeSet<&str> = ledger.open_items().map(|item| &*item.unit).collect_tree();
     let within = kept.iter().filter(|unit| key::chain(unit).any(|scope| scopes.contains(scope)));
-    Ok(within.take(HANDED_OVER_MAX).map(ToString::to_string).collect())
+    within.take(HANDED_OVER_MAX).map(ToString::to_string).collect()
 }
 
 /// Reads what has become of a child in its parent.
