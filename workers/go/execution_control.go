@@ -2,7 +2,9 @@ package orbit
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"log/slog"
 
 	"orbit-sdk/orbit/internal/gen/apipb"
 )
@@ -49,6 +51,8 @@ type RedriveOptions struct {
 
 // Redrive continues a failed execution, or acts on the suspended units of a running one. It is not idempotent, so a
 // request with an unknown outcome is not retried. Check the state before repeating it.
+//
+// It logs the node's warnings, such as one about finished work that runs again.
 func (e *Execution) Redrive(ctx context.Context, options RedriveOptions) error {
 	return e.RedriveWith(ctx, options, Correction{})
 }
@@ -77,7 +81,16 @@ func (e *Execution) RedriveWith(ctx context.Context, options RedriveOptions, cor
 		ExecutionId: e.ID, Steps: options.Steps, Action: optional(string(options.Action)), Output: data,
 		Input: input, ChangeCompensations: correction.ChangeCompensations, EndAttempt: correction.EndAttempt,
 	}
-	return e.client.callOnce(ctx, apipb.OrbitService_RedriveExecution_FullMethodName, request, &apipb.ExecutionState{})
+	var response apipb.ExecutionState
+	if err := e.client.callOnce(ctx, apipb.OrbitService_RedriveExecution_FullMethodName, request, &response); err != nil {
+		return err
+	}
+	var state struct{ Warnings []string }
+	_ = json.Unmarshal(response.State, &state) // The redrive has succeeded, so an error would be misleading.
+	for _, warning := range state.Warnings {
+		slog.Warn("orbit: redrive of " + e.ID + ": " + warning)
+	}
+	return nil
 }
 
 // Delete deletes a finished execution. A request with an unknown outcome is not retried, as the id may be reused.

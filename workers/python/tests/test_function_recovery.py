@@ -505,3 +505,12 @@ async def test_loop_that_never_yields_fails_its_attempt(app, monkeypatch):
 
     assert await app.run(code) == 1
     assert "without awaiting a step" in (await event(app.execution, "StepAttemptFailed"))["error"]["message"]
+
+
+async def test_redrive_logs_the_warnings_of_the_node(app, caplog):
+    steps = "[{id: a, sleep: 1h}, {id: b, await: {signal: go, timeout: 1ms}}]"
+    await app.client.deploy(f"name: {app.name}\nversion: 1.0.0\nsignals: {{go: {{}}}}\nsteps: {steps}")
+    execution = await app.start()
+    await event(execution, "WorkflowFailed")
+    await execution.redrive("b")
+    assert "also run again: `a`" in caplog.text

@@ -86,6 +86,22 @@ async fn log_lines_of_a_handler_name_its_attempt() {
     assert!(log.lines().any(|line| line.contains(fields) && line.ends_with("charging")), "{log}");
 }
 
+#[tokio::test]
+async fn a_redrive_logs_the_warnings_of_the_node() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let _subscriber =
+        tracing::subscriber::set_default(tracing_subscriber::fmt().with_writer(file.reopen().unwrap()).finish());
+    let node = dev_node().await;
+    let client = connect(node.address()).await;
+    let steps = "[{id: a, sleep: 1h}, {id: b, await: {signal: go, timeout: 1ms}}]";
+    client.deploy(&format!("name: partly\nversion: 1.0.0\nsignals: {{go: {{}}}}\nsteps: {steps}")).await.unwrap();
+    let execution = client.start("partly", json!({})).await.unwrap();
+    execution.result::<()>().await.unwrap_err();
+    execution.redrive().step("b").await.unwrap();
+    let log = std::fs::read_to_string(file.path()).unwrap();
+    assert!(log.contains("also run again: `a`"), "{log}");
+}
+
 #[derive(Debug)]
 struct Recorder(mpsc::UnboundedSender<SpanData>);
 

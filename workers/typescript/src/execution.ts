@@ -133,6 +133,7 @@ export class Execution {
   /**
    * Continues a failed execution, or acts on the suspended units of a running one.
    * A redrive is not idempotent, so an unknown outcome throws. Check the state before you repeat it.
+   * It emits the node's warnings, such as one about finished work that runs again, as an `OrbitWarning`.
    */
   async redrive(options: RedriveOptions = {}): Promise<void> {
     const { steps, action, changeCompensations, endAttempt } = options;
@@ -142,7 +143,9 @@ export class Execution {
     const input = options.input === undefined ? undefined : await this.#payloads.encode(options.input, options.signal);
     const correction = { input, changeCompensations, endAttempt };
     const request = { executionId: this.id, steps: [steps ?? []].flat(), action, output, ...correction };
-    await this.#nodes.call(api.redriveExecution, request, options, { idempotent: false });
+    const { state } = await this.#nodes.call(api.redriveExecution, request, options, { idempotent: false });
+    const { warnings = [] } = (decode(state) ?? {}) as { warnings?: string[] };
+    for (const warning of warnings) process.emitWarning(`redrive of ${this.id}: ${warning}`, "OrbitWarning");
   }
 
   /** Deletes a finished execution. An unknown outcome is not retried, because the id may have been reused. */

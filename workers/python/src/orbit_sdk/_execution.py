@@ -1,6 +1,7 @@
 """Reads and controls one execution."""
 
 import asyncio
+import logging
 import uuid
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import suppress
@@ -17,6 +18,7 @@ from ._rpc import ATTEMPT_SECONDS
 if TYPE_CHECKING:
     from ._client import Client
 
+log = logging.getLogger("orbit_sdk")
 
 WAIT_SECONDS = 20
 EXPLAIN_SECONDS = 2
@@ -112,6 +114,8 @@ class Execution:
 
         `input` replaces the workflow's input. With `change_compensations`, it may change the compensation of earlier
         work. `end_attempt` first ends the running attempts of `steps`. Nodes up to 0.8.0 ignore these three.
+
+        It logs the node's warnings, such as one about finished work that runs again.
         """
         if steps is not None and not steps:
             raise ValueError("steps is empty; pass None to redrive all eligible units")
@@ -126,7 +130,9 @@ class Execution:
             change_compensations=change_compensations,
             end_attempt=end_attempt,
         )
-        await self._call("OrbitService/RedriveExecution", request, pb.ExecutionState, idempotent=False)
+        response = await self._call("OrbitService/RedriveExecution", request, pb.ExecutionState, idempotent=False)
+        for warning in (_json.parse(response.state) or {}).get("warnings", ()):
+            log.warning("redrive of %s: %s", self.id, warning)
 
     async def delete(self) -> None:
         """Deletes a finished execution. A request with an unknown outcome is not retried, as the id may be reused."""

@@ -2,7 +2,7 @@
 
 use futures::future::BoxFuture;
 use orbit_wire::api::RedriveExecutionRequest;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::Execution;
 use crate::{Error, json};
@@ -65,14 +65,22 @@ impl Redrive {
     }
 }
 
+/// The part of the response that is logged, such as a warning about finished work that runs again.
+#[derive(Default, Deserialize)]
+struct Report {
+    #[serde(default)]
+    warnings: Vec<String>,
+}
+
 impl IntoFuture for Redrive {
     type Output = Result<(), Error>;
     type IntoFuture = BoxFuture<'static, Self::Output>;
 
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async move {
+            let id = self.execution.id;
             let request = RedriveExecutionRequest {
-                execution_id: self.execution.id,
+                execution_id: id.clone(),
                 steps: self.steps,
                 action: self.action.map(Into::into),
                 output: self.output.transpose()?.map(Into::into),
@@ -81,7 +89,13 @@ impl IntoFuture for Redrive {
                 end_attempt: self.end_attempt,
                 ..Default::default()
             };
-            rpc!(self.execution.client, redrive_execution, request, IfUnapplied).map(drop)
+            let response = rpc!(self.execution.client, redrive_execution, request, IfUnapplied)?;
+            // The redrive has succeeded, so an error would be misleading.
+            let Report { warnings } = serde_json::from_slice(&response.state).unwrap_or_default();
+            for warning in warnings {
+                tracing::warn!(execution = id, "redrive: {warning}");
+            }
+            Ok(())
         })
     }
 }

@@ -135,7 +135,11 @@ public final class Execution {
     /** Like {@link #redrive}, but can first correct the input or end attempts. */
     public void redriveWith(RedriveOptions options, String... steps) throws InterruptedException {
         var request = options.newRequest(client.codec()).setExecutionId(id).addAllSteps(List.of(steps));
-        client.callAtMostOnce(OrbitServiceGrpc.getRedriveExecutionMethod(), request.build());
+        var response = client.callAtMostOnce(OrbitServiceGrpc.getRedriveExecutionMethod(), request.build());
+        Map<?, ?> state = Payloads.decode(JacksonCodec.DEFAULT, response.getState(), Map.class);
+        if (state != null && state.get("warnings") instanceof List<?> warnings) {
+            warnings.forEach(warning -> Log.warn("redrive of " + id + ": " + warning));
+        }
     }
 
     /** Deletes a finished execution. An unknown outcome is not retried, because the id may be in use again. */

@@ -20,6 +20,8 @@ import java.util.EnumMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.logging.Logger;
 import orbit.api.v1.Orbit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
@@ -124,6 +126,27 @@ class OperationsTest {
         assertThrows(ExecutionFailedException.class, () -> execution.result(Object.class));
         execution.resolveSteps(7, "only");
         assertEquals(7, execution.result(Integer.class));
+    }
+
+    @Test
+    void aRedriveLogsTheWarningsOfTheNode() throws Exception {
+        client.deploy("""
+                name: partly
+                version: 1.0.0
+                signals: {go: {}}
+                steps: [{id: a, sleep: 1h}, {id: b, await: {signal: go, timeout: 1ms}}]
+                """);
+        Execution execution = client.start("partly", Map.of());
+        assertThrows(ExecutionFailedException.class, () -> execution.result(Object.class));
+        List<String> logged = new CopyOnWriteArrayList<>();
+        var logger = Logger.getLogger("orbit.sdk");
+        logger.setFilter(entry -> logged.add(entry.getMessage()));
+        try {
+            execution.redrive("b");
+        } finally {
+            logger.setFilter(null);
+        }
+        assertTrue(logged.toString().contains("also run again: `a`"), logged::toString);
     }
 
     @Test
