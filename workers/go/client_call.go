@@ -24,6 +24,8 @@ import (
 type callPolicy struct {
 	// A request that is not idempotent is retried only if it had no effect.
 	idempotent bool
+	// isSingle leaves all retries to the caller.
+	isSingle bool
 	// withAge makes a repeat state its age, so that the node does not start an expired execution again.
 	withAge bool
 	// timeout limits each attempt, unless it is zero.
@@ -79,7 +81,8 @@ func (c *Client) retry(ctx context.Context, call *Call, policy callPolicy) error
 			firstSent = cmp.Or(firstSent, sent)
 		}
 		firstFailure = cmp.Or(firstFailure, time.Now())
-		if ctx.Err() == nil && (time.Since(firstFailure) > c.retryFor || !policy.idempotent && !failure.hadNoEffect()) {
+		isLast := policy.isSingle || time.Since(firstFailure) > c.retryFor
+		if ctx.Err() == nil && (isLast || !policy.idempotent && !failure.hadNoEffect()) {
 			return failure
 		}
 		select {

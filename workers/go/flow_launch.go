@@ -11,18 +11,24 @@ import (
 // clockSkewMs is needed because two executions may get their times from different nodes.
 const clockSkewMs = 250
 
-// launch may be repeated, because a start with the same id and input has no further effect. With a chosen id, only the
-// step repeats the request, so that the node records an unknown outcome.
+// launchRetry is the default policy. Only the state of the cluster causes a retry, such as a full disk. That is no
+// reason to fail the function.
+const launchRetry = `{"max_attempts":10000}`
+
+// launch may be repeated, because a start with the same id and input has no further effect. Only the step repeats the
+// request, so that the node records an unknown outcome, and no slot is held meanwhile.
 func launch(ctx context.Context, target *declaration, id string, input []byte, isChosen bool) ([]byte, error) {
 	request := &apipb.StartExecutionRequest{
 		Workflow: target.name, Version: &target.version, ExecutionId: &id, Input: input,
 	}
 	method := apipb.OrbitService_StartExecution_FullMethodName
 	var response apipb.StartExecutionResponse
-	policy := callPolicy{idempotent: !isChosen, timeout: attemptTimeout}
+	policy := callPolicy{isSingle: true, timeout: attemptTimeout}
 	err := TaskFrom(ctx).deferral.client.send(ctx, method, request, &response, policy)
 	if refusal, ok := errors.AsType[*RequestError](err); ok && !refusal.transient() {
 		return nil, Fail(refusal.Code, errors.New(refusal.Message)).Final()
+	} else if ok && refusal.hadNoEffect() {
+		return nil, Fail(refusal.Code, errors.New(refusal.Message))
 	} else if err != nil {
 		return nil, err
 	}

@@ -130,6 +130,9 @@ func Launch[In, Out any](f *Flow, name string, target Target[In, Out], input In,
 		if err != nil {
 			return fmt.Errorf("its input is not JSON: %w", err)
 		}
+		if s.Spec.Retry == nil {
+			s.Spec.Retry = []byte(launchRetry)
+		}
 		id := s.executionID
 		idOf = func(step string) string {
 			hash := replay.Hash(fmt.Sprint(r.Seed, " ", f.Run(), " ", step))[:16]

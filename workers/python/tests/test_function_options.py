@@ -158,6 +158,27 @@ async def test_start_with_an_unknown_outcome_accepts_only_its_own_execution(app)
         assert await result(await app.start()) == "EXECUTION_EXISTS"
 
 
+class DiskIsFull(Interceptor):
+    async def intercept_task(self, input, ctx, proceed):
+        if ctx.attempt <= 3 and ".start@" in ctx.step_id:
+            raise Failure("OVERLOADED", "the disk is full")
+        return await proceed(input)
+
+
+async def test_start_outlasts_refusals_of_the_cluster(app):
+    worker = app.worker(interceptors=[DiskIsFull()])
+
+    @worker.function(f"{app.name}_child")
+    async def child(cents: int, ctx) -> int:
+        return cents
+
+    async def code(_, ctx):
+        return await ctx.start("start", child, 1)
+
+    async with app.serve(code, child, worker=worker):
+        assert await result(app.client.execution(await result(await app.start()))) == 1
+
+
 async def test_redrive_does_not_accept_an_older_execution(app, either):
     @either.function(f"{app.name}_child")
     async def child(cents: int, ctx) -> int:

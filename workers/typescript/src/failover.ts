@@ -10,7 +10,7 @@ import { TokenSource } from "./token.js";
 const REQUEST_TIMEOUT_MS = 15_000;
 const OVERLOADED_PAUSE_MS = 1_000;
 /** Codes with which a node refuses a request before it has any effect. */
-const REFUSED = new Set(["NO_LEADER", "OVERLOADED"]);
+export const REFUSED = new Set(["NO_LEADER", "OVERLOADED"]);
 export const TRANSIENT = new Set([
   ...REFUSED,
   "OUTCOME_UNKNOWN",
@@ -34,6 +34,8 @@ interface RequestPolicy {
   idempotent?: boolean;
   /** A repeat states its age, so that the node does not start an expired execution again. */
   withAge?: boolean;
+  /** Replaces the client's setting. */
+  retryForMs?: number;
 }
 
 /** Sends a client's requests through its interceptors, and retries transient errors on the next node. */
@@ -84,7 +86,7 @@ export class Failover {
     callerSignal: AbortSignal | undefined,
     policy: RequestPolicy,
   ): Promise<Message> {
-    const { waitMs = 0, idempotent = true, send = (channel, ...rest) => channel.unary(method, ...rest) } = policy;
+    const { waitMs = 0, send = (channel, ...rest) => channel.unary(method, ...rest) } = policy;
     if (this.#closed) throw new Error("the client is closed");
     const controller = new AbortController();
     const signal = callerSignal ? AbortSignal.any([callerSignal, controller.signal]) : controller.signal;
@@ -95,7 +97,7 @@ export class Failover {
     };
     this.#calls.add(controller);
     try {
-      return await this.#retry(attempt, signal, idempotent);
+      return await this.#retry(attempt, signal, policy);
     } catch (error) {
       throw signal.aborted ? signal.reason : error;
     } finally {
@@ -106,7 +108,7 @@ export class Failover {
   async #retry<T>(
     send: (channel: Channel, token?: string, ageMs?: number) => Promise<T>,
     signal: AbortSignal,
-    idempotent: boolean,
+    { idempotent = true, retryForMs = this.retryForMs }: RequestPolicy,
   ): Promise<T> {
     let giveUpAt: number | undefined;
     // The first attempt that may have reached a node.
@@ -132,7 +134,7 @@ export class Failover {
         const hadNoEffect = error instanceof TransportError ? error.notSent : REFUSED.has(error.code);
         if (!idempotent && !hadNoEffect) throw error;
         if (!hadNoEffect) firstSentAt ??= sentAt;
-        giveUpAt ??= performance.now() + this.retryForMs;
+        giveUpAt ??= performance.now() + retryForMs;
         if (performance.now() >= giveUpAt) throw error;
         const pauseMs = backoffMs(retries) + (error.code === "OVERLOADED" ? OVERLOADED_PAUSE_MS : 0);
         await sleep(pauseMs, undefined, { signal });

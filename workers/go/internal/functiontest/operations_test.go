@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -111,6 +112,37 @@ func TestALaunchWithAnUnknownOutcomeAcceptsOnlyItsOwnExecution(t *testing.T) {
 		return n * strings.Count(fmt.Sprint(err), "exists already"), nil
 	}, orbit.Uses(child)))
 	x.start(21).wantResult(21)
+}
+
+func TestALaunchOutlastsRefusalsOfTheCluster(t *testing.T) {
+	x := newFixture(t)
+	worker := orbit.NewWorker(node.Address, orbit.WorkerOptions{Logger: x.logger()})
+	worker.Use(func(ctx context.Context, input json.RawMessage, next orbit.TaskFunc) (json.RawMessage, error) {
+		if task := orbit.TaskFrom(ctx); task.Attempt <= 3 && strings.Contains(task.StepID, ".start@") {
+			return nil, orbit.Fail("OVERLOADED", errors.New("the disk is full"))
+		}
+		return next(ctx, input)
+	})
+	child := orbit.Function(worker, x.name+"-child", "1.0.0", func(_ *flow, n int) (int, error) { return n, nil })
+	x.serve(worker, orbit.Function(worker, x.name, "1.0.0", func(f *flow, n int) (int, error) {
+		_, err := orbit.Launch(f, "start", child, n, orbit.ExecutionID(x.name+"-child")).Get()
+		return n, err
+	}, orbit.Uses(child)))
+	x.start(21).wantResult(21)
+	run{t, node.Client.Execution(x.name + "-child")}.wantResult(21)
+}
+
+// It replaces the default logger, so it must not be parallel.
+func TestARedriveLogsTheWarningsOfTheNode(t *testing.T) {
+	x := newFixture(t)
+	defer slog.SetDefault(slog.Default())
+	slog.SetDefault(x.logger())
+	steps := "[{id: a, sleep: 1h}, {id: b, await: {signal: go, timeout: 1ms}}]"
+	check(t, node.Client.Deploy(t.Context(), "name: "+x.name+"\nversion: 1.0.0\nsignals: {go: {}}\nsteps: "+steps))
+	r := x.start(nil)
+	r.await("WorkflowFailed", "")
+	check(t, r.Redrive(t.Context(), orbit.RedriveOptions{Steps: []string{"b"}}))
+	contains(t, x.logged(), "also run again: `a`")
 }
 
 func TestARedriveDoesNotAcceptAnOlderExecution(t *testing.T) {

@@ -9,7 +9,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 import grpc
 from google.protobuf.message import Message
@@ -107,6 +107,13 @@ class ThreadedChannel(Channel):
 Send = Callable[[Channel, Call, Any, float | None, Metadata], Awaitable[Any]]
 
 
+class _Policy(NamedTuple):
+    timeout: float | None
+    idempotent: bool
+    with_age: bool
+    retry_for: float
+
+
 class Rpc:
     def __init__(
         self, transport: Transport, retry_for: float, interceptors: Sequence[Interceptor], package: str = "orbit.api.v1"
@@ -133,20 +140,22 @@ class Rpc:
         metadata: dict[str, str] | None = None,
         idempotent: bool = True,
         with_age: bool = False,
+        retry_for: float | None = None,
         send: Send = Channel.send,
     ) -> M:
         """`timeout` limits each attempt. A request that is not idempotent is retried only if it had no effect.
 
         `with_age` makes a repeat state its age, so that the node does not start an expired execution again.
+        `retry_for` replaces the client's setting.
         """
-        proceed: Callable[[Call], Awaitable[M]] = partial(self._retry, send, response, timeout, idempotent, with_age)
+        policy = _Policy(timeout, idempotent, with_age, self._retry_for if retry_for is None else retry_for)
+        proceed: Callable[[Call], Awaitable[M]] = partial(self._retry, send, response, policy)
         for interceptor in reversed(self._interceptors):
             proceed = partial(_intercept, interceptor, proceed)
         return await proceed(Call(f"{self._package}.{method}", request, metadata or {}))
 
-    async def _retry[M: Message](
-        self, send: Send, response: type[M], timeout: float | None, idempotent: bool, with_age: bool, call: Call
-    ) -> M:
+    async def _retry[M: Message](self, send: Send, response: type[M], policy: _Policy, call: Call) -> M:
+        timeout, idempotent, with_age, retry_for = policy
         backoff, deadline, token_retried = Backoff(), math.inf, False
         first_sent: float | None = None  # The first attempt that may have reached a node.
         while True:
@@ -172,7 +181,7 @@ class Rpc:
                     raise error from None
             finally:
                 await self.release(channel)
-            deadline = min(deadline, time.monotonic() + self._retry_for)
+            deadline = min(deadline, time.monotonic() + retry_for)
             if (left := deadline - time.monotonic()) <= 0:
                 raise error
             await asyncio.sleep(min(left, backoff.next_delay() + (1 if code == "OVERLOADED" else 0)))

@@ -45,13 +45,13 @@ def start_request(workflow: str, input: bytes | None, options: StartOptions) -> 
 
 
 async def send(
-    rpc: Rpc, request: pb.StartExecutionRequest, options: StartOptions, *, idempotent: bool = True
+    rpc: Rpc, request: pb.StartExecutionRequest, options: StartOptions, *, retry_for: float | None = None
 ) -> pb.StartExecutionResponse:
     traceparent = options.get("traceparent")
     metadata = {"traceparent": traceparent} if traceparent else {}
     method, waits = "OrbitService/StartExecution", request.HasField("wait_ms")
     response = await rpc.call(
-        method, request, pb.StartExecutionResponse, metadata=metadata, idempotent=idempotent, with_age=waits
+        method, request, pb.StartExecutionResponse, metadata=metadata, retry_for=retry_for, with_age=waits
     )
     # A generated id cannot have run before a restore.
     if response.warning and options.get("id") is not None:

@@ -1,6 +1,6 @@
 // Inline steps whose bodies call the node's API with the worker's credentials.
 import { Failure, OrbitError } from "../errors.js";
-import { type Failover, TRANSIENT } from "../failover.js";
+import { type Failover, REFUSED, TRANSIENT } from "../failover.js";
 import { OrbitService } from "../gen/orbit/api/v1/orbit_pb.js";
 import type { Handler, Context } from "../task.js";
 import type { Target } from "./definition.js";
@@ -13,6 +13,8 @@ const api = OrbitService.method;
 const PARENT_ID_CHARS = 100;
 /** The two executions may get their times from different nodes. */
 const CLOCK_SKEW_MS = 250;
+/** Only the state of the cluster causes a retry, such as a full disk. That is no reason to fail the function. */
+export const START_RETRY = { maxAttempts: 10_000 };
 
 /** The default id of the execution that this step starts. */
 export function startedId({ invocation: { executionId, run, seed } }: Replay, step: string): string {
@@ -25,9 +27,9 @@ export function startBody(replay: Replay, target: Target, input: string, id?: st
     const { stepId, signal, traceparent } = task;
     const executionId = id ?? startedId(replay, stepId);
     const request = { workflow: target.name, version: target.version, executionId, input: Buffer.from(input) };
-    // With a chosen id, only the step repeats the request, so that the node records an unknown outcome.
+    // Only the step repeats the request, so that the node records an unknown outcome, and no slot is held meanwhile.
     const { created } = await send(replay, (nodes) =>
-      nodes.call(api.startExecution, request, { signal, traceparent }, { idempotent: id === undefined }),
+      nodes.call(api.startExecution, request, { signal, traceparent }, { retryForMs: 0 }),
     );
     if (id !== undefined && !created && !(await mayHaveStarted(replay.options.nodes!(), id, task))) {
       const advice = "choose another id, or delete that execution";
@@ -58,7 +60,12 @@ async function send<T>(replay: Replay, request: (nodes: Failover) => Promise<T>)
   try {
     return await request(replay.options.nodes!());
   } catch (error) {
-    if (!(error instanceof OrbitError) || TRANSIENT.has(error.code)) throw error;
-    throw new Failure(error.code, { message: error.message, retryable: false });
+    if (!(error instanceof OrbitError)) throw error;
+    const retryable = TRANSIENT.has(error.code);
+    throw new Failure(error.code, {
+      message: error.message,
+      retryable,
+      unknown: retryable && !REFUSED.has(error.code),
+    });
   }
 }

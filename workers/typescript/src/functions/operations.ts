@@ -6,7 +6,7 @@ import type { Logger } from "../options.js";
 import type { Schema } from "../schema.js";
 import { scope } from "../scope.js";
 import { checkInput, type Handler } from "../task.js";
-import { startBody, startedId } from "./api-calls.js";
+import { START_RETRY, startBody, startedId } from "./api-calls.js";
 import { runningWork, workOf } from "./beneficiaries.js";
 import type { BodyOptions, Duration, FunctionContext, IdentityOptions, InlineStepOptions } from "./context.js";
 import type { Iteration, ScopeOptions, StartStepOptions, StepOptions, WaitOptions } from "./context.js";
@@ -77,6 +77,7 @@ export class Operations implements FunctionContext {
 
   start(name: string, target: Target, input: unknown, { id, ...options }: StartStepOptions = {}): Handle {
     const replay = this.#replay;
+    options.retry ??= START_RETRY;
     return this.#add(name, options, () => {
       if (targetSpec(target).kind !== "workflow") throw new TypeError("only a workflow or function can be started");
       const json = replay.payload("input", input);

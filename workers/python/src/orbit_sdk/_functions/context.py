@@ -136,6 +136,7 @@ class FunctionContext:
     def start[In](self, name: str, target: Target[In, Any], input: In, **options: Unpack[StartOptions]) -> Step[str]:
         """Starts a workflow or function of `uses` as an independent execution, and returns its id without waiting."""
         settings = {option: value for option, value in options.items() if option != "id"}
+        settings["retry"] = options.get("retry") or detached.RETRY
         arguments = {"workflow": getattr(target, "name", None), "id": options.get("id"), "input": input}
         with self._request("inline", name, settings, StepOptions, arguments) as request:
             if (used := self._uses.target(target)).kind != "workflow":

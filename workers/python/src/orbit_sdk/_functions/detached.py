@@ -7,7 +7,7 @@ from .. import _start
 from .._context import Context
 from .._errors import Failure, OrbitError
 from .._gen import orbit_pb2 as pb
-from .._rpc import RETRIED_CODES
+from .._rpc import REFUSED_CODES, RETRIED_CODES
 from .names import digest
 
 if TYPE_CHECKING:
@@ -16,6 +16,8 @@ if TYPE_CHECKING:
 MAX_ID_CHARACTERS = 200
 # The two executions may get their times from different nodes.
 CLOCK_SKEW_MS = 250
+# Only the state of the cluster causes a retry, such as a full disk. That is no reason to fail the function.
+RETRY = {"max_attempts": 10_000}
 
 
 def start(
@@ -29,7 +31,8 @@ def start(
         is_own = start_execution(arguments, id, version, ctx)
     except OrbitError as error:
         is_transient = error.code in RETRIED_CODES
-        raise Failure(error.code, error.message, retryable=is_transient, unknown=is_transient) from None
+        is_unknown = is_transient and error.code not in REFUSED_CODES
+        raise Failure(error.code, error.message, retryable=is_transient, unknown=is_unknown) from None
     if not is_own:
         message = f"execution {id} exists already, so nothing was started; choose another id, or delete that execution"
         raise Failure("EXECUTION_EXISTS", message, retryable=False)
@@ -40,8 +43,8 @@ async def send(client: Client, arguments: dict[str, Any], id: str, version: str,
     """False if the id belongs to an execution that no attempt of this step has started."""
     options = _start.StartOptions(id=id, version=version, traceparent=ctx.traceparent)
     request = _start.start_request(arguments["workflow"], await client._payloads.encode(arguments["input"]), options)
-    # With a chosen id, only the step repeats the request, so that the node records an unknown outcome.
-    response = await _start.send(client._rpc, request, options, idempotent=not arguments["id"])
+    # Only the step repeats the request, so that the node records an unknown outcome, and no slot is held meanwhile.
+    response = await _start.send(client._rpc, request, options, retry_for=0)
     return response.created or not arguments["id"] or await _may_have_started(client, id, ctx)
 
 
