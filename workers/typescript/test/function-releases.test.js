@@ -1,11 +1,12 @@
 // Releases that must need no redrive: overlapping workers, harmless edits and bundles.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { test } from "node:test";
 import { join } from "node:path";
 import { buildSync } from "esbuild";
 import { z } from "zod";
-import { signalRef, taskRef } from "../dist/src/index.js";
+import { Failure, signalRef, taskRef } from "../dist/src/index.js";
 import { Bank, eventOf, eventsOf, sharedNode } from "./function-support.js";
 import { deferred, serve, tempDir, version } from "./support.js";
 
@@ -114,3 +115,66 @@ for (const [format, banner] of [
     assert.match(spec.source, /^bundled-worker.js:\d+$/);
   });
 }
+
+const decline = () => Promise.reject(new Failure("DECLINED", { retryable: false }));
+
+test("an open step gets no input that its compensation lacks", async (t) => {
+  const [bank, old, current] = [new Bank(), node.worker(), node.worker()];
+  const define = (worker, body, cents, options) => {
+    const compensate = bank.refundTask(worker);
+    const code = (_, ctx) => ctx.step("charge", body, cents, { compensate, ...options });
+    return worker.function("repriced", { version, uses: [compensate] }, code);
+  };
+  const execution = await node.start(t, old, define(old, decline, 100, { onFailure: "suspend" }));
+  await eventOf(execution, "StepSuspended", "main.charge@1");
+  await execution.stopWorker();
+  define(current, bank.charge, 55, { was: "charge" });
+  serve(t, current);
+  await execution.redrive();
+  for await (const { event } of execution.stream())
+    if (event?.type === "StepSuspended" && event.step.includes(".@")) break;
+  assert.deepEqual(bank.calls, []);
+  const { error } = (await eventsOf(execution, "StepSuspended")).at(-1);
+  assert.match(error.message, /its compensation would get the recorded input 100/);
+});
+
+test("a failed late step is named", async (t) => {
+  const [old, current] = [node.worker(), node.worker()];
+  const define = (worker, before) =>
+    worker.function("fee", { version, uses: [go] }, async (_, ctx) => {
+      await before(ctx);
+      await ctx.waitForSignal("wait", go);
+    });
+  const execution = await node.start(
+    t,
+    old,
+    define(old, () => {}),
+  );
+  await eventOf(execution, "StepAdded", "main.wait@1");
+  await execution.stopWorker();
+  define(current, (ctx) => ctx.step("fee", decline, 1, { late: "run" }));
+  serve(t, current);
+  await execution.signal("go");
+  const { error } = await eventOf(execution, "StepSuspended");
+  assert.match(error.message, /the late step main.fee@1 has failed with DECLINED/);
+});
+
+test("a start outlasts refusals of the cluster", async (t) => {
+  const refuse = (input, task, next) =>
+    task.attempt <= 3 && task.stepId.includes(".start@") ? Promise.reject(new Failure("OVERLOADED")) : next(input);
+  const worker = node.worker({ interceptors: [{ task: refuse }] });
+  const child = worker.function("refused_child", { version }, async () => 1);
+  const parent = worker.function("refused", { version, uses: [child] }, (_, ctx) => ctx.start("start", child, 0));
+  const id = await (await node.start(t, worker, parent)).result();
+  assert.equal(await node.client.execution(id).result(), 1);
+});
+
+test("a redrive emits the warnings of the node", async () => {
+  const steps = "[{id: a, sleep: 1h}, {id: b, await: {signal: go, timeout: 1ms}}]";
+  await node.client.deploy(`name: partly\nversion: 1.0.0\nsignals: {go: {}}\nsteps: ${steps}`);
+  const execution = await node.client.start("partly");
+  await eventOf(execution, "WorkflowFailed");
+  const warned = once(process, "warning");
+  await execution.redrive({ steps: "b" });
+  assert.match((await warned)[0].message, /also run again: `a`/);
+});

@@ -1,6 +1,7 @@
 package functiontest
 
 import (
+	"context"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -50,6 +51,37 @@ func TestDeclaredChangesRepeatNothing(t *testing.T) {
 	r.send("proceed", 1)
 	r.wantResult(4)
 	x.wantEffects("charge coupon receipt ship")
+}
+
+func declineText(context.Context, string) (int, error) { return 0, orbit.Fail("DECLINED", nil).Final() }
+
+func TestAnOpenStepGetsNoInputThatItsCompensationLacks(t *testing.T) {
+	x := newFixture(t)
+	r := x.launch(func(f *flow, _ int) (int, error) {
+		return orbit.Step(f, "charge", declineText, "100", orbit.Compensate(x.undo), orbit.SuspendOnFailure()).Get()
+	})
+	r.await("StepSuspended", "charge")
+	x.release(func(f *flow, _ int) (int, error) {
+		return orbit.Step(f, "charge", x.effect, "55", orbit.Compensate(x.undo), orbit.Was("charge")).Get()
+	})
+	r.redrive()
+	r.wantSuspension("FUNCTION_DIVERGED", `its compensation would get the recorded input "100"`)
+	x.wantEffects("")
+}
+
+func TestAFailedLateStepIsNamed(t *testing.T) {
+	x := newFixture(t)
+	old := x.shop(func(*flow) {})
+	r := x.launch(old)
+	r.await("StepAdded", "packing")
+	x.release(func(f *flow, n int) (int, error) {
+		if _, err := orbit.Step(f, "fee", declineText, "1", orbit.LateRun()).Get(); err != nil {
+			return 0, err
+		}
+		return old(f, n)
+	})
+	r.send("proceed", 1)
+	r.wantSuspension("FUNCTION_DIVERGED", "the late step main.fee@1 has failed with DECLINED")
 }
 
 func TestAnUndeclaredChangeSuspendsBeforeAnyEffect(t *testing.T) {

@@ -38,9 +38,20 @@ func (r *Replay) omission() string {
 			break
 		}
 	}
+	if failed := r.late.firstFailure(); failed != nil && instead == "" {
+		return fmt.Sprintf("the late step %s has failed with %s, and then the code does not request %s. Handle that "+
+			"error and redrive, or fail the function with `orbit redrive --action fail`.",
+			failed.Step, failed.Error.Code, missing.Step)
+	}
 	return fmt.Sprintf("the code does not request %s, which %s recorded%s. Declare a new step with orbit.LateRun or "+
 		"orbit.LateSkip, a renamed one with orbit.Was, and a removed one with orbit.Retired. %s",
 		missing.Step, missing.Spec.Source, instead, ifUnchanged)
+}
+
+// staleCompensation describes an open step whose body would get the new input, but its compensation the recorded one.
+func staleCompensation(step *Step, recorded *Spec) string {
+	return fmt.Sprintf("%s has a new input, but it has not finished, and its compensation would get the recorded "+
+		"input %s. Let the old code finish that step, and then redrive.", step, cmp.Or(recorded.Excerpt, "null"))
 }
 
 func duplication(late *Step, reason string) string {

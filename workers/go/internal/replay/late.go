@@ -26,6 +26,16 @@ func (t *lateTrials) onDelivery(step *Step, result *Record) {
 	}
 }
 
+// firstFailure returns the failed result with the lowest key, or nil.
+func (t *lateTrials) firstFailure() *Record {
+	for _, key := range slices.Sorted(maps.Keys(t.results)) {
+		if t.results[key].Error != nil {
+			return t.results[key]
+		}
+	}
+	return nil
+}
+
 // mayRunLate requires a late block to replay its own steps first, or a renamed one would run again.
 func (r *Replay) mayRunLate(step *Step, inserted []*Step) bool {
 	if len(inserted) > 0 && !slices.ContainsFunc(inserted, step.isInside) {

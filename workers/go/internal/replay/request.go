@@ -74,7 +74,7 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 	step.returnsSignal = record == nil || record.Spec.ReturnsSignal
 	if record != nil {
 		step.isSkipped, step.isConfirmed = record.Spec.Digest == skipped && op.Late != NotLate, true
-		r.compare(step, &record.Spec, isFormer)
+		r.compare(step, record, isFormer)
 	} else if len(op.Payload) > r.MaxPayloadBytes { // The limit may have been higher when a step was recorded.
 		co.misuse("%s: %s", where(), r.tooLarge("input", op.Payload))
 	} else {
@@ -148,8 +148,9 @@ func (r *Replay) identify(parent *Step, op *Operation) (key string, isFormer boo
 	return former, true
 }
 
-func (r *Replay) compare(step *Step, recorded *Spec, isFormer bool) {
+func (r *Replay) compare(step *Step, record *Record, isFormer bool) {
 	spec := &step.spec
+	recorded := &record.Spec
 	if spec.Kind.isReport() {
 		spec.Digest = recorded.Digest
 	}
@@ -158,6 +159,8 @@ func (r *Replay) compare(step *Step, recorded *Spec, isFormer bool) {
 	case step.isSkipped || step.isPast:
 	case spec.Kind != recorded.Kind || spec.Target != recorded.Target || isChanged && !isFormer:
 		r.diverged(mismatch(step, recorded))
+	case isChanged && record.Seq == 0 && recorded.Kind == Inline && recorded.Compensate != nil:
+		r.diverged(staleCompensation(step, recorded))
 	case isChanged && recorded.Kind.isEffect():
 		// The recorded call may now be elsewhere.
 		if r.unverified == nil {

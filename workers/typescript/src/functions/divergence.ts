@@ -29,11 +29,26 @@ function mismatch(key: string, spec: Spec, recorded: Spec): string | undefined {
 }
 
 /** The message for code that blocks or ends before it has requested a recorded step. */
-export function omission(missing: StepRecord, added: Step | undefined): string {
+export function omission(missing: StepRecord, added: Step | undefined, lateResults: Iterable<StepRecord>): string {
+  const failed = added ? undefined : [...lateResults].find(({ error }) => error);
+  if (failed) {
+    return (
+      `the late step ${failed.step} has failed with ${failed.error!.code}, and then the code does not request ` +
+      `${missing.step}. Catch that failure and redrive, or fail the function with \`orbit redrive --action fail\`.`
+    );
+  }
   const instead = added ? ` It requests the new step ${added.toString()}.` : "";
   return (
     `the code does not request ${missing.step}, which was recorded at ${specOf(missing).source}.${instead} ` +
     `Declare a new step with "late", a renamed one with "was" and a removed one in "retired". ${CAUSES}`
+  );
+}
+
+/** The body of an open step would get the new input, but its compensation the recorded one. */
+function staleCompensation(key: string, recorded: Spec): string {
+  return (
+    `${key} at ${sourceLine()} has a new input, but it has not finished, and its compensation would get the recorded ` +
+    `input ${recorded.excerpt ?? "null"}. Let the old code finish that step, and then redrive.`
   );
 }
 
@@ -98,7 +113,7 @@ export function compareWithRecord(
   replay: Replay,
   step: Step,
   recorded: Spec,
-  { input, isFormer }: { input?: string; isFormer: boolean },
+  { input, isFormer, isOpen }: { input?: string; isFormer: boolean; isOpen: boolean },
 ): void {
   const { key, spec, name } = step;
   spec.source = recorded.source;
@@ -106,7 +121,9 @@ export function compareWithRecord(
   if (spec.digest !== recorded.digest && isHarmlessChange(spec, input, recorded)) spec.digest = recorded.digest;
   if (step.isSkipped || step.isPast) return;
   const difference = mismatch(key, isFormer ? { ...spec, digest: recorded.digest } : spec, recorded);
+  const isCompensable = isOpen && recorded.kind === "inline" && !!recorded.compensate;
   if (difference) replay.diverged(difference);
+  else if (isCompensable && spec.digest !== recorded.digest) replay.diverged(staleCompensation(key, recorded));
   else if (isFormer && EFFECTS.includes(recorded.kind) && spec.digest !== recorded.digest) {
     // The recorded call may now be elsewhere.
     replay.unverified ??= new UnverifiedEffects([], new Set());

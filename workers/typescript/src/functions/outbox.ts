@@ -88,7 +88,8 @@ export class Outbox {
     const { replay } = this;
     if (this.awaitedLateRoots().length === 0) {
       const added = this.added().find(({ lateRoot }) => !lateRoot?.hasResult);
-      return replay.diverged(omission(replay.journal.firstMissing(added?.lateRoot?.key), added));
+      const missing = replay.journal.firstMissing(added?.lateRoot?.key);
+      return replay.diverged(omission(missing, added, trials?.results.values() ?? []));
     }
     if (replay.options.isTrial) return;
     const inserted = replay.inserted.awaited();

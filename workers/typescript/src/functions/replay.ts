@@ -274,7 +274,7 @@ export class Replay {
     if (recorded) {
       step.isSkipped = recorded.digest === SKIPPED && options.late !== undefined;
       step.keepsSignal = recorded.kind === "await" && !recorded.returns_signal;
-      compareWithRecord(this, step, recorded, { input: inline?.input ?? payload, isFormer });
+      compareWithRecord(this, step, recorded, { input: inline?.input ?? payload, isFormer, isOpen: !record.seq });
     } else {
       // A test compares the lines of two runs, so they must not depend on what has run before.
       const mayCache = this.journal.isReplayed && !this.options.sendsInlineInputs;

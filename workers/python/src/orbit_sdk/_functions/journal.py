@@ -88,6 +88,16 @@ def difference(request: Request, recorded: dict[str, Any]) -> str | None:
     return None
 
 
+def describe_stale_compensation(request: Request, recorded: dict[str, Any]) -> str | None:
+    """For an open step. Its body would get the new input, but its compensation the recorded one."""
+    if request.kind != "inline" or "compensate" not in recorded or request.spec.get("digest") == recorded.get("digest"):
+        return None
+    return (
+        f"{request} has a new input, but it has not finished, and its compensation would get the recorded input "
+        f"{recorded.get('excerpt', 'null')}; let the old code finish that step, and then redrive"
+    )
+
+
 class Journal:
     """Steps leave it as the code requests them. The replay is complete when `unrequested` is empty."""
 
@@ -193,11 +203,16 @@ class Journal:
         for below in [below for below in self.unrequested if key in blocks_around(below)]:
             del self.unrequested[below]
 
-    def describe_missing(self, new: Request | None) -> str:
+    def describe_missing(self, new: Request | None, late_results: Iterable[pb.FunctionStep] = ()) -> str:
         """The message for code that has blocked or ended before it requested every recorded step."""
         inside = [key for key in self.unrequested if new and new.late_root in blocks_around(key)]
         key = min(inside or self.unrequested, key=lambda key: self.results[key].seq if key in self.results else 2**64)
         message = f"the code does not request step {key}, which {self.unrequested[key].get('source')} recorded"
+        if new is None and (failed := next((it for it in late_results if it.HasField("error_code")), None)):
+            return (
+                f"the late step {failed.step} has failed with {failed.error_code}, and then {message}; catch that "
+                "failure and redrive, or fail the function with `orbit redrive --action fail`"
+            )
         removal = f'a removed step with retired=["{name_of(key)}"]'
         if new is None:
             return f'{message}; declare a renamed step with was="{name_of(key)}", or {removal}'

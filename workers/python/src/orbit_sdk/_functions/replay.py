@@ -290,7 +290,8 @@ class Replay:
         """The code is blocked before the end of the journal. Only a late step can explain that."""
         if not self.awaited_late_roots():
             added = (self.open.get(it.entry.step) for it in self._held if it.request)
-            self.fail(self.journal.describe_missing(next(filter(None, added), None)), "FUNCTION_DIVERGED")
+            late_results = self.trials.results.values() if self.trials else ()
+            self.fail(self.journal.describe_missing(next(filter(None, added), None), late_results), "FUNCTION_DIVERGED")
         if self.failure or self.is_trial:
             return
         assert self.trials
@@ -353,6 +354,8 @@ class Replay:
         elif result := self.journal.results.pop(request.key, None):
             self._enter_finished(request)
             self.receive(result)
+        elif message := journal.describe_stale_compensation(request, recorded):
+            self.fail(message, "FUNCTION_DIVERGED")
         else:
             self.begin(request, recorded)
 
