@@ -3,7 +3,8 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::event::working::{Event, WorkflowRedriven};
-use crate::event::{RedriveAction, Seq};
+use crate::event::{CloseReason, RedriveAction, Seq};
+use crate::function::{function_of, is_added};
 use crate::key::{self, Key, ROOT};
 
 /// The end of a scope that did not succeed.
@@ -26,6 +27,8 @@ pub(super) struct Scopes {
     stopped: HashMap<Key, Stop>,
     /// The scopes that have succeeded while the run had a stopped one, which may be inside them.
     succeeded: HashSet<Key>,
+    /// The sequence number of each function's newest step.
+    last_added: HashMap<Key, Seq>,
 }
 
 impl Scopes {
@@ -43,7 +46,11 @@ impl Scopes {
                 if e.reason.is_bad() {
                     self.stopped.insert(e.step.clone(), stop(false));
                 }
+                if e.reason == CloseReason::Failed {
+                    self.pass_on_failures(&e.step);
+                }
             }
+            Event::StepAdded(e) => self.last_added.extend(function_of(&e.step).map(|function| (function.into(), seq))),
             Event::RetryScheduled(e) => self.replace_attempt(&e.step),
             Event::StepSuspended(e) => self.end_closing(&e.step),
             Event::StepSucceeded(e) => self.succeed(&e.step),
@@ -68,6 +75,13 @@ impl Scopes {
         for (_, stop) in self.stopped.iter_mut().filter(|(scope, _)| key::is_handler_path(scope)) {
             stop.is_final = true;
         }
+    }
+
+    /// The code of a function can catch any failure. But if it fails too without a further step, it has not gone on.
+    fn pass_on_failures(&mut self, function: &str) {
+        let Some(&last_added) = self.last_added.get(function) else { return };
+        let own = self.stopped.iter_mut().filter(|(scope, _)| is_added(scope) && function_of(scope) == Some(function));
+        own.filter(|(_, stop)| stop.seq > last_added).for_each(|(_, stop)| stop.is_final = false);
     }
 
     fn redrive(&mut self, event: &WorkflowRedriven) {

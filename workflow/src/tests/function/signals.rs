@@ -162,6 +162,25 @@ fn signal_that_a_stopped_block_has_collected_is_an_item_only_if_it_began_work() 
 }
 
 #[test]
+fn signal_of_a_failed_block_is_an_item_only_if_the_function_or_its_run_goes_on() {
+    let continuing = edited(MAIN, "'}]", "', on_failure: continue}]");
+    for (body, goes_on, items) in [(MAIN, false, 0), (MAIN, true, 1), (&continuing, false, 1)] {
+        let mut run = started(body);
+        run.dispatch("main.@1");
+        run.add("main.l@1", r#"{"kind":"repeat"}"#).add("main.l@1#1.w@1", WAIT).signal("go", "1");
+        run.add("main.l@1#1.credit@1", TASK).succeed("main.l@1#1.credit@1", "0");
+        run.returns("main.l@1#1", r#"{"done":false}"#).update(FunctionEntry::Fail("main.l@1#2".into(), failure()));
+        if goes_on {
+            run.add("main.mail@1", TASK).succeed("main.mail@1", "0");
+        }
+        run.update(FunctionEntry::Rethrow("main".into(), "main.l@1".into()));
+        assert!(run.run.state().is_over());
+        let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
+        assert_eq!(ledger.open_items().count(), items, "{body} {goes_on}");
+    }
+}
+
+#[test]
 fn dropped_signal_that_the_code_may_have_used_is_not_delivered_again() {
     let report = adding("main.unhandled_signal@g0", r#"{"kind":"value"}"#, r#""main.a@1.w@1""#);
     for end in [report, FunctionEntry::Cancel("main.a@1".into())] {
