@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 
 use workflow::command::{
-    BATCH_EVENTS_MAX, Cancel, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, Redrive,
-    ResultAnswer, TimeoutDue, TimerDue, Token, Uncertain,
+    Cancel, Complete, DispatchTask, Expire, Expiry, Fail, Heartbeat, HeartbeatAnswer, Redrive, ResultAnswer,
+    TimeoutDue, TimerDue, Token, Uncertain,
 };
-use workflow::decide::Limits;
 use workflow::event::{Queue, UncertainReason};
-use workflow::internal::working::{Event, Recorded, Run, RunCommand, StepScheduled};
+use workflow::internal::working::{Event, Recorded, RunCommand, StepScheduled};
 use workflow::internal::{START_TIMER, is_carrying_signals};
 use workflow::key::Key;
 use workflow::state::{RunStatus, Status};
@@ -19,12 +18,11 @@ use super::failed_commit::Obligation;
 use super::loaded::LoadedRun;
 use super::mailbox::{Envelope, Input, Reply, ShardMsg};
 use super::remove::Removal;
-use super::{ExecutionActorState, Request, Response, migrate};
+use super::{ExecutionActorState, Request, Response};
 use crate::dispatch::flow_control::task_bytes;
 use crate::dispatch::{BURST_MIN, Slot, TaskResult};
 use crate::error::{Code, Error, Result};
 use crate::failure::of_command;
-use crate::format;
 use crate::storage::table::{Timer, TimerKind};
 use crate::storage::{Ready, index};
 
@@ -443,29 +441,6 @@ impl ExecutionActorState {
     }
 
     // ---- runs
-
-    /// Gives the run what its next decision needs from this actor.
-    pub(super) fn prepare_run(&mut self, commit: &CommitBatch) {
-        let Some(LoadedRun { run, notes, .. }) = self.loaded.as_mut() else { return };
-        run.set_continues_children(format::continues_children(self.context.formats.current()));
-        run.set_keeps_ledger(self.context.formats.current() >= format::LEDGER);
-        run.set_restore_point(self.context.pause.restore_point_ms());
-        run.set_batch_events_max(commit.reduced_size.unwrap_or(BATCH_EVENTS_MAX));
-        if !run.definition().attributes.is_empty() {
-            let (definitions, current) = (self.context.definitions.clone(), run.definition().clone());
-            let chosen = notes.next_version.clone();
-            run.set_next_definition(move || migrate::chosen_definition(&definitions, &current, chosen.as_deref()).ok());
-        }
-    }
-
-    /// Applies this node's limits to a run, and the layout of the cluster format. A run that is in memory during a
-    /// format upgrade keeps the older layout until it is loaded again.
-    pub(super) fn with_limits(&self, mut run: Run) -> Run {
-        if self.context.formats.current() >= format::PAYLOAD_ROWS {
-            run.use_references();
-        }
-        run.with_limits(Limits { output_bytes_max: self.context.output_bytes_max, ..Limits::default() })
-    }
 
     pub(super) fn is_paused(&self) -> bool {
         self.loaded.as_ref().is_some_and(|loaded| loaded.run.state().head.paused && !loaded.run.state().is_over())

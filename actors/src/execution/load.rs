@@ -1,14 +1,18 @@
-//! Loads an execution's newest run from its rows. An older run is loaded when a late result arrives for it.
+//! Loads an execution's newest run from its rows, and configures it.
+//! An older run is loaded when a late result arrives for it.
 
 use std::sync::Arc;
 
 use orbit_wire::engine;
+use workflow::command::BATCH_EVENTS_MAX;
+use workflow::decide::Limits;
 use workflow::internal::RowDetail;
 use workflow::internal::working::{LoadedDefinition, Run};
 
-use super::ExecutionActorState;
+use super::commit_batch::CommitBatch;
 use super::loaded::LoadedRun;
 use super::pending_rows::PendingRows;
+use super::{ExecutionActorState, migrate};
 use crate::error::Result;
 use crate::failure::of_storage;
 use crate::format;
@@ -42,6 +46,29 @@ impl ExecutionActorState {
             loaded.pending_rows = PendingRows::Unknown;
         }
         Ok(Some(loaded))
+    }
+
+    /// Gives the run what its next decision needs from this actor.
+    pub(super) fn prepare_run(&mut self, commit: &CommitBatch) {
+        let Some(LoadedRun { run, notes, .. }) = self.loaded.as_mut() else { return };
+        run.set_continues_children(format::continues_children(self.context.formats.current()));
+        run.set_keeps_ledger(self.context.formats.current() >= format::LEDGER);
+        run.set_restore_point(self.context.pause.restore_point_ms());
+        run.set_batch_events_max(commit.reduced_size.unwrap_or(BATCH_EVENTS_MAX));
+        if !run.definition().attributes.is_empty() {
+            let (definitions, current) = (self.context.definitions.clone(), run.definition().clone());
+            let chosen = notes.next_version.clone();
+            run.set_next_definition(move || migrate::chosen_definition(&definitions, &current, chosen.as_deref()).ok());
+        }
+    }
+
+    /// Applies this node's limits to a run, and the layout of the cluster format. A run that is in memory during a
+    /// format upgrade keeps the older layout until it is loaded again.
+    pub(super) fn with_limits(&self, mut run: Run) -> Run {
+        if self.context.formats.current() >= format::PAYLOAD_ROWS {
+            run.use_references();
+        }
+        run.with_limits(Limits { output_bytes_max: self.context.output_bytes_max, ..Limits::default() })
     }
 
     /// An older run has ended and decides nothing, so its large payloads are not read.
