@@ -56,7 +56,8 @@ impl ExecutionActorState {
         run.set_restore_point(self.context.pause.restore_point_ms());
         run.set_batch_events_max(commit.reduced_size.unwrap_or(BATCH_EVENTS_MAX));
         if !run.definition().attributes.is_empty() {
-            let (definitions, current) = (self.context.definitions.clone(), run.definition().clone());
+            let definitions = self.context.definitions.clone();
+            let current = run.definition().clone();
             let chosen = notes.next_version.clone();
             run.set_next_definition(move || migrate::chosen_definition(&definitions, &current, chosen.as_deref()).ok());
         }
