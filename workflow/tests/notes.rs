@@ -30,15 +30,6 @@ fn noted(fields: &str, rest: &str) -> Vec<String> {
 }
 
 #[test]
-fn function_that_awaits_signals_has_a_note_in_an_end_handler_without_a_deadline() {
-    let rest = "
-functions: {f: {version: 1.0.0, uses: {signals: [s]}}}
-handlers: {exit: [{id: last, function: f}]}";
-    assert_eq!(noted("function: f", rest), ["/handlers/exit/0/function"]);
-    assert_eq!(noted("function: f", &rest.replace("function: f", "function: f, deadline: 1h")), [""; 0]);
-}
-
-#[test]
 fn ineffective_setting_has_a_note_and_its_correction_has_none() {
     let each = "task: t, for: {each: '[true]', as: it}, on_failure: [{when: it, then: continue}]";
     let again = "task: t, repeat: {until: 'true'}, on_failure: [{when: iteration > 1, then: continue}]";

@@ -9,7 +9,7 @@ use crate::event::working::{
     Event, Recorded, SignalReceived, StepAttemptFailed, StepAttemptUncertain, StepSucceeded, TimerFired,
     WorkflowRedriven, WorkflowResumed, WorkflowTimeoutReached,
 };
-use crate::event::{CloseReason, RedriveAction, UncertainReason};
+use crate::event::{RedriveAction, UncertainReason};
 use crate::function::{is_activation, is_added};
 use crate::key::{Key, ROOT};
 use crate::state::function::is_inline;
@@ -95,7 +95,7 @@ impl<'a> Simulation<'a> {
     fn signal(&mut self, recorded: &'a Recorded, signal: &SignalReceived) {
         let receiver = self.keyed_receiver(recorded.seq, &signal.signal);
         if receiver.is_none() {
-            if self.state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued) {
+            if self.facts_and_queue().0.is_closed_to(&signal.signal) {
                 return;
             }
             if let Err(refusal) = require_unkeyed(self.candidate, &signal.signal) {

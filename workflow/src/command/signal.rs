@@ -3,6 +3,7 @@
 
 use super::{Command, CommandContext, Refusal};
 use crate::contract::ValueFault;
+use crate::decide::facts::Facts;
 use crate::definition::correlation::is_keyed_signal;
 use crate::definition::extras::LoadedDefinition;
 use crate::event::working::SignalReceived;
@@ -60,6 +61,14 @@ pub(super) fn invalid_signal(faults: &[ValueFault]) -> String {
     }
 }
 
+impl Facts<'_> {
+    /// True if the run is ending, so that nothing can take this signal any more.
+    pub(crate) fn is_closed_to(&self, signal: &str) -> bool {
+        self.state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued)
+            && !self.end_handler_awaits(signal)
+    }
+}
+
 impl Command for SendSignal {
     type Answer = Accepted;
 
@@ -69,8 +78,7 @@ impl Command for SendSignal {
         };
         require_unkeyed(context.definition(), &self.name)?;
         let state = context.state();
-        let closing = state.closing(ROOT).is_some_and(|closing| closing.reason != CloseReason::Continued);
-        if state.is_over() || closing {
+        if state.is_over() || context.run.facts(context.now_ms).is_closed_to(&self.name) {
             return Err(Refusal::Finished);
         }
         let payload = contract.with_rules(context.run.rules()).accept(self.payload).map_err(Refusal::InvalidSignal)?;

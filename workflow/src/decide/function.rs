@@ -163,6 +163,15 @@ impl<'a> Facts<'a> {
         Some((call, self.extras.functions.get(&call.name)?))
     }
 
+    /// True if a function that runs in an end handler may wait for this signal.
+    pub(crate) fn end_handler_awaits(&self, signal: &str) -> bool {
+        let is_running = |path: &str| self.unit(key::unit_of(path)).is_some_and(|unit| !unit.is_resolved());
+        let uses = |path: &str| self.function(path).is_some_and(|(_, it)| it.uses.signals.contains(signal));
+        let is_in_end_handler = |path: &str| key::segments(path).next().and_then(key::signal_of_handler).is_none();
+        let mut in_handlers = self.tables.functions.with_prefix("on:".to_owned()).map(|(path, _)| path);
+        self.rules >= 3 && in_handlers.any(|path| is_in_end_handler(path) && is_running(path) && uses(path))
+    }
+
     pub(crate) fn activation_queue(&self, function: &str) -> Option<Queue> {
         let (_, contract) = self.function(function)?;
         let version = Some(contract.signature.version.to_string());

@@ -25,11 +25,6 @@ pub(super) fn check(outline: &Outline<'_>, uses: &Uses, report: &mut Report) {
             .to_owned();
         report.warn(step.node.place, &join(&step.path, "await"), message);
     }
-    for step in outline.steps.iter().filter(|step| listens_in_end_handler(outline, step)) {
-        let message = "the execution no longer accepts signals here; without `deadline`, a wait of this function \
-                       can last until a forced cancel";
-        report.note(step.node.place, &join(&step.path, "function"), message);
-    }
     for (step, place, path) in &uses.output_only_undo {
         if matches!(outline.steps[*step].kind, Some(Kind::Task | Kind::Workflow | Kind::Signal)) {
             let message = "this compensation uses `output`, which is null when the step's outcome is unknown; add \
@@ -42,22 +37,11 @@ pub(super) fn check(outline: &Outline<'_>, uses: &Uses, report: &mut Report) {
 /// True if a step in an end handler waits, without a time limit, for a signal that can no longer be sent.
 fn waits_forever(outline: &Outline<'_>, step: &StepNode<'_>) -> bool {
     let Some(wait) = step.node.get("await").filter(|wait| wait.get("timeout").is_none()) else { return false };
-    !wait.entries().is_empty() && wait.get("key").is_none() && is_unbounded_in_end_handler(outline, step)
-}
-
-fn listens_in_end_handler(outline: &Outline<'_>, step: &StepNode<'_>) -> bool {
-    let signals =
-        || outline.document.get("functions")?.get(step.node.get("function")?.text()?)?.get("uses")?.get("signals");
-    signals().is_some_and(|names| !names.items().is_empty()) && is_unbounded_in_end_handler(outline, step)
-}
-
-/// True if the step is in an end handler, and neither it nor a block around it has a deadline.
-fn is_unbounded_in_end_handler(outline: &Outline<'_>, step: &StepNode<'_>) -> bool {
     let mut at = step;
     while at.node.get("deadline").is_none() {
         match outline.blocks[at.block].home {
             BlockOwner::Step(owner) => at = &outline.steps[owner],
-            BlockOwner::Handler => return true,
+            BlockOwner::Handler => return !wait.entries().is_empty() && wait.get("key").is_none(),
             BlockOwner::Root | BlockOwner::EventHandler(_) => return false,
         }
     }
