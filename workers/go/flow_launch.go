@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"google.golang.org/grpc/metadata"
+
 	"orbit-sdk/orbit/internal/gen/apipb"
 )
 
@@ -24,7 +26,9 @@ func launch(ctx context.Context, target *declaration, id string, input []byte, i
 	method := apipb.OrbitService_StartExecution_FullMethodName
 	var response apipb.StartExecutionResponse
 	policy := callPolicy{isSingle: true, timeout: attemptTimeout}
-	err := TaskFrom(ctx).deferral.client.send(ctx, method, request, &response, policy)
+	// The execution's keys derive from this one, so they stay the same if the step runs again after a restore.
+	keyed := metadata.AppendToOutgoingContext(ctx, "orbit-start-key", TaskFrom(ctx).IdempotencyKey)
+	err := TaskFrom(ctx).deferral.client.send(keyed, method, request, &response, policy)
 	if refusal, ok := errors.AsType[*RequestError](err); ok && !refusal.transient() {
 		return nil, Fail(refusal.Code, errors.New(refusal.Message)).Final()
 	} else if ok && refusal.hadNoEffect() {

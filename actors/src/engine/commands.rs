@@ -37,7 +37,7 @@ impl EngineCore {
             None => None,
             Some(start) => {
                 let definition = self.definition_to_start(&start.workflow, start.version.as_deref(), Some(&id)).await?;
-                Some(Start { request: start, definition, time: None })
+                Some(Start { request: start, definition, time: None, key_seed: None })
             }
         };
         let signal = Signal { name: request.signal, payload: request.payload, dedup_id: request.dedup_id, start };

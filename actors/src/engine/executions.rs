@@ -32,18 +32,12 @@ impl EngineCore {
     /// `WORKFLOW_NOT_FOUND`, `INVALID_INPUT`, `INVALID_EXECUTION_ID`, `EXECUTION_EXISTS`, `OVERLOADED` (also if the
     /// leader's disk is full).
     pub async fn start(&self, request: StartExecution) -> Result<Started> {
-        self.start_with(request, None).await
+        self.start_with(request, None, None).await
     }
 
     /// Creates an execution whose first step waits until `time`.
     pub async fn start_delayed(&self, request: StartExecution, time: StartTime) -> Result<Started> {
-        if time.at_ms(self.router()?.now_ms()) > TIME_MAX_MS {
-            return Err(Error::new(
-                Code::InvalidRequest,
-                "the start time is after the year 9999; choose an earlier one",
-            ));
-        }
-        self.start_with(request, Some(time)).await
+        self.start_with(request, Some(time), None).await
     }
 
     /// The start time of a delayed execution that still waits for it.
@@ -62,15 +56,31 @@ impl EngineCore {
         Ok(self.shard(execution_id)?.cancel_reason(execution_id, *run).await?.filter(|reason| !reason.is_empty()))
     }
 
-    async fn start_with(&self, mut request: StartExecution, time: Option<StartTime>) -> Result<Started> {
+    /// `step_key` is the idempotency key of the step that requests the start. The execution's keys then derive from it,
+    /// as those of a child do.
+    #[doc(hidden)]
+    pub async fn start_with(
+        &self,
+        mut request: StartExecution,
+        time: Option<StartTime>,
+        step_key: Option<&str>,
+    ) -> Result<Started> {
         let router = self.router()?;
+        if time.is_some_and(|time| time.at_ms(router.now_ms()) > TIME_MAX_MS) {
+            let message = "the start time is after the year 9999; choose an earlier one";
+            return Err(Error::new(Code::InvalidRequest, message));
+        }
         let (version, id) = (request.version.as_deref(), request.execution_id.as_deref());
         let definition = self.definition_to_start(&request.workflow, version, id).await?;
         let id = match request.execution_id.take() {
             Some(id) => valid_new_id(id)?,
             None => self.new_id(&router),
         };
-        let (shard, start) = (router.shard(&id), Box::new(Start { request, definition, time }));
+        // Older nodes would drop the seed on the way to the shard.
+        let step_key = step_key.filter(|_| router.formats.current() >= format::LEDGER);
+        let key_seed = step_key.map(|key| workflow::key::child_key_seed(key, 0));
+        let start = Box::new(Start { request, definition, time, key_seed });
+        let shard = router.shard(&id);
         if time.is_some() {
             shard.require_format(format::SCHEDULES)?;
         }

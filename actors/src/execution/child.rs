@@ -92,7 +92,7 @@ impl ExecutionActorState {
         let StartChild { deadline, has_stable_keys, .. } = start;
         let origin =
             Origin { parent: Some(parent), key_seed, ancestor_permits, deadline, has_stable_keys, ..Origin::default() };
-        self.begin(&Start { request, definition, time: None }, origin, commit).map(drop)
+        self.begin(&Start { request, definition, time: None, key_seed: None }, origin, commit).map(drop)
     }
 
     /// Returns false if the parent must start a new child.

@@ -30,6 +30,8 @@ pub(crate) struct Start {
     pub(crate) request: api::StartExecution,
     pub(crate) definition: Arc<LoadedDefinition>,
     pub(crate) time: Option<StartTime>,
+    /// The seed of the idempotency keys, if a step has requested the start as a client.
+    pub(crate) key_seed: Option<u64>,
 }
 
 /// The time at which a delayed execution runs its first step.

@@ -64,7 +64,7 @@ impl ExecutionActorState {
         let request = StartExecution { workflow, version, input, fairness_key, priority, ..StartExecution::default() };
         let schedule = Some((schedule.to_owned(), at_ms));
         let origin = Origin { schedule, key_seed: Some(key_seed), has_stable_keys: true, ..Origin::default() };
-        self.begin(&Start { request, definition, time: None }, origin, commit).map(drop)
+        self.begin(&Start { request, definition, time: None, key_seed: None }, origin, commit).map(drop)
     }
 
     /// Reports to the schedule if this execution is not running. Otherwise cancels it, if the message asks for that.

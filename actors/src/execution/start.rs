@@ -74,7 +74,7 @@ impl ExecutionActorState {
         let request = &start.request;
         let is_from_client = origin.parent.is_none() && origin.schedule.is_none() && origin.rerun.is_none();
         let own_seed = is_from_client.then(|| stable_key_seed(&start.definition, &request.input)).flatten();
-        let key_seed = own_seed.or(origin.key_seed);
+        let key_seed = own_seed.or(origin.key_seed).or(start.key_seed);
         let has_stable_keys = (own_seed.is_some() || origin.has_stable_keys) && self.keeps_tombstones();
         let retired_keys = self.retired_keys(key_seed.filter(|_| has_stable_keys))?;
         let run = Run::new(start.definition.clone(), &*self.id).with_key_seed(key_seed).with_retired_keys(retired_keys);

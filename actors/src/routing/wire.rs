@@ -216,6 +216,7 @@ fn encode_start(start: &Start) -> wire::Start {
         traceparent: request.traceparent.clone(),
         start_at_ms,
         start_after_ms,
+        key_seed: start.key_seed,
     }
 }
 
@@ -230,7 +231,7 @@ fn decode_start(start: wire::Start, id: &str, definitions: &impl DefinitionLooku
         traceparent: start.traceparent,
     };
     let time = start.start_at_ms.map(StartTime::At).or(start.start_after_ms.map(StartTime::After));
-    Ok(Start { request, definition: definitions.find(&start.definition_hash)?, time })
+    Ok(Start { request, definition: definitions.find(&start.definition_hash)?, time, key_seed: start.key_seed })
 }
 
 fn encode_migrate(migrate: &Migrate) -> wire::Migrate {

@@ -13,6 +13,9 @@ pub const WARNING_HEADER: &str = "orbit-warning";
 /// Header of a repeated start: the milliseconds since the first attempt that may have reached a node.
 pub const RETRY_AGE_HEADER: &str = "orbit-retry-age-ms";
 
+/// Header of a start that a step sends: the step's idempotency key.
+pub(crate) const START_KEY_HEADER: &str = "orbit-start-key";
+
 /// The name of the sender of a webhook scheme, if that sender issues the secret itself.
 pub fn secret_issuer(scheme: &str) -> Option<&'static str> {
     ["Stripe", "Slack", "Twilio"].into_iter().find(|sender| sender.eq_ignore_ascii_case(scheme))

@@ -39,6 +39,10 @@ fn new_node() -> NodeProcess {
 
 fn back_up_and_restore(node: &mut NodeProcess) {
     node.cli("backup create").unwrap();
+    restore(node);
+}
+
+fn restore(node: &mut NodeProcess) {
     node.kill();
     std::fs::remove_dir_all(node.dir.path().join("data")).unwrap();
     start_node(node, "server");
@@ -95,6 +99,25 @@ fn keyed_signals_of_the_pause_win_against_overdue_timeouts_also_across_a_restart
         assert_eq!([count(&node, "COMPLETED"), count(&node, "FAILED")], [50, 1]);
         node.cli("admin check").unwrap();
     }
+}
+
+#[test]
+fn execution_that_a_step_starts_again_after_a_restore_keeps_its_keys() {
+    let keys = |node: &NodeProcess| {
+        [("by-step", "k1"), ("by-client", "")].map(|(id, step_key)| {
+            let body = json!({"workflow": "one", "execution_id": id}).to_string();
+            node.ok(Ask::new("POST", "/v1/executions").header("orbit-start-key", step_key).json(&body));
+            get(node, &format!("executions/{id}/effects"))["ledgers"][0]["effects"][0]["idempotency_key"].take()
+        })
+    };
+    let mut node = new_node();
+    node.deploy("{name: one, version: 1.0.0, tasks: {work: {version: 1.0.0}}, steps: [{id: a, task: work}]}");
+    node.cli("backup create").unwrap();
+    let lost = keys(&node);
+    restore(&mut node);
+    let again = keys(&node);
+    assert!(lost[0].is_string() && lost[0] == again[0] && lost[1] != again[1], "{lost:?} {again:?}");
+    node.cli("admin check").unwrap();
 }
 
 #[test]

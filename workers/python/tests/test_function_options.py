@@ -158,6 +158,30 @@ async def test_start_with_an_unknown_outcome_accepts_only_its_own_execution(app)
         assert await result(await app.start()) == "EXECUTION_EXISTS"
 
 
+async def test_execution_that_is_started_again_has_the_same_keys(app):
+    class FirstStartIsLost(Interceptor):
+        async def intercept_task(self, input, ctx, proceed):
+            output = await proceed(input)
+            if ctx.attempt == 1 and ".start@" in ctx.step_id:
+                await result(app.client.execution(output))
+                await app.client.execution(output).delete()
+                raise ConnectionError
+            return output
+
+    worker = app.worker(interceptors=[FirstStartIsLost()])
+
+    @worker.function(f"{app.name}_child")
+    async def child(cents: int, ctx) -> int:
+        return await ctx.step("charge", app.bank.charge, cents)
+
+    async def code(_, ctx):
+        return await ctx.start("start", child, 1, retry={"initial_delay": "1ms"})
+
+    async with app.serve(code, child, worker=worker):
+        await result(app.client.execution(await result(await app.start())))
+    assert (app.bank.calls, app.bank.charges) == ([1, 1], [1])
+
+
 class DiskIsFull(Interceptor):
     async def intercept_task(self, input, ctx, proceed):
         if ctx.attempt <= 3 and ".start@" in ctx.step_id:

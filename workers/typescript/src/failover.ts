@@ -36,6 +36,8 @@ interface RequestPolicy {
   withAge?: boolean;
   /** Replaces the client's setting. */
   retryForMs?: number;
+  /** Further headers. */
+  metadata?: Record<string, string>;
 }
 
 /** Sends a client's requests through its interceptors, and retries transient errors on the next node. */
@@ -69,7 +71,7 @@ export class Failover {
     const response = await send({
       method: `${method.parent.typeName}/${method.name}`,
       request: create<I>(method.input, request),
-      metadata: options.traceparent ? { traceparent: options.traceparent } : {},
+      metadata: { ...policy.metadata, ...(options.traceparent && { traceparent: options.traceparent }) },
     });
     return response as MessageShape<O>;
   }

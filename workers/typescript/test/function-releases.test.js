@@ -169,6 +169,22 @@ test("a start outlasts refusals of the cluster", async (t) => {
   assert.equal(await node.client.execution(id).result(), 1);
 });
 
+test("an execution that is started again has the same keys", async (t) => {
+  async function loseFirstStart(input, { attempt, stepId }, next) {
+    const output = await next(input);
+    if (attempt > 1 || !stepId.includes(".start@")) return output;
+    await node.client.execution(output).result();
+    await node.client.execution(output).delete();
+    throw new Error("connection lost");
+  }
+  const [bank, worker] = [new Bank(), node.worker({ interceptors: [{ task: loseFirstStart }] })];
+  const child = worker.function("lost_child", { version }, (cents, ctx) => ctx.step("charge", bank.charge, cents));
+  const start = (_, ctx) => ctx.start("start", child, 1, { retry: { initialDelay: 1 } });
+  const execution = await node.start(t, worker, worker.function("lost", { version, uses: [child] }, start));
+  await node.client.execution(await execution.result()).result();
+  assert.deepEqual([bank.calls, bank.charges], [[1, 1], [1]]);
+});
+
 test("a redrive emits the warnings of the node", async () => {
   const steps = "[{id: a, sleep: 1h}, {id: b, await: {signal: go, timeout: 1ms}}]";
   await node.client.deploy(`name: partly\nversion: 1.0.0\nsignals: {go: {}}\nsteps: ${steps}`);

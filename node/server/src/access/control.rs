@@ -20,7 +20,7 @@ use crate::auth::{Authenticator, CLIENT_RIGHTS, ClientScope, Login, Right, Role,
 use crate::connection::Connection;
 use crate::error::{Code, Error, Result};
 use crate::operation::{Payloads, Permission, Spec};
-use crate::protocol::RETRY_AGE_HEADER;
+use crate::protocol::{RETRY_AGE_HEADER, START_KEY_HEADER};
 
 /// Limits on reading the body of a refused request.
 const DISCARD_TIME_MAX: Duration = Duration::from_secs(1);
@@ -45,6 +45,8 @@ pub(crate) struct Access {
     pub(crate) traceparent: Option<String>,
     /// Present if the request is a repeat: the time since its first attempt that may have reached a node.
     pub(crate) retry_age: Option<Duration>,
+    /// Present if a step sends the request: its idempotency key.
+    pub(crate) start_key: Option<String>,
     /// True once the request's audit record is written, or if it needs none.
     audited: AtomicBool,
     /// Present if the request is an audited read: the creation time of its execution, or 0.
@@ -101,6 +103,7 @@ impl AccessControl {
             is_callback,
             traceparent: traceparent(request.headers()),
             retry_age: retry_age(request.headers()),
+            start_key: start_key(request.headers()),
             audited,
             read_created_at_ms: self.audits_read(spec).then(AtomicU64::default),
             caller_left,
@@ -158,6 +161,11 @@ fn refuse(request: Request, error: Error) -> Result<Response> {
 fn retry_age(headers: &HeaderMap) -> Option<Duration> {
     let age_ms = headers.get(RETRY_AGE_HEADER)?.to_str().ok().and_then(|text| text.parse().ok());
     Some(age_ms.map_or(Duration::MAX, Duration::from_millis))
+}
+
+fn start_key(headers: &HeaderMap) -> Option<String> {
+    let key = headers.get(START_KEY_HEADER).filter(|key| !key.is_empty())?;
+    Some(String::from_utf8_lossy(key.as_bytes()).into_owned())
 }
 
 /// Returns the `traceparent` header, unless it is malformed. Header versions after `00` may have extra fields at the

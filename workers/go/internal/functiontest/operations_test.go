@@ -132,6 +132,32 @@ func TestALaunchOutlastsRefusalsOfTheCluster(t *testing.T) {
 	run{t, node.Client.Execution(x.name + "-child")}.wantResult(21)
 }
 
+func TestAnExecutionThatIsLaunchedAgainHasTheSameKeys(t *testing.T) {
+	x := newFixture(t)
+	started := node.Client.Execution(x.name + "-child")
+	var first, second string
+	worker := orbit.NewWorker(node.Address, orbit.WorkerOptions{Logger: x.logger()})
+	worker.Use(func(ctx context.Context, input json.RawMessage, next orbit.TaskFunc) (json.RawMessage, error) {
+		output, err := next(ctx, input)
+		if task := orbit.TaskFrom(ctx); task.Attempt == 1 && strings.Contains(task.StepID, ".start@") {
+			return nil, errors.Join(started.Result(ctx, &first), started.Delete(ctx), errors.New("connection lost"))
+		}
+		return output, err
+	})
+	key := func(ctx context.Context, _ int) (string, error) { return orbit.TaskFrom(ctx).IdempotencyKey, nil }
+	child := orbit.Function(worker, started.ID, "1.0.0", func(f *flow, n int) (string, error) {
+		return orbit.Step(f, "charge", key, n).Get()
+	})
+	x.serve(worker, orbit.Function(worker, x.name, "1.0.0", func(f *flow, n int) (int, error) {
+		retry := orbit.Retry(orbit.RetryPolicy{InitialDelay: time.Millisecond})
+		_, err := orbit.Launch(f, "start", child, n, orbit.ExecutionID(started.ID), retry).Get()
+		return n, err
+	}, orbit.Uses(child)))
+	x.start(1).wantResult(1)
+	check(t, started.Result(t.Context(), &second))
+	equal(t, second, first)
+}
+
 // It replaces the default logger, so it must not be parallel.
 func TestARedriveLogsTheWarningsOfTheNode(t *testing.T) {
 	x := newFixture(t)

@@ -45,10 +45,15 @@ def start_request(workflow: str, input: bytes | None, options: StartOptions) -> 
 
 
 async def send(
-    rpc: Rpc, request: pb.StartExecutionRequest, options: StartOptions, *, retry_for: float | None = None
+    rpc: Rpc, request: pb.StartExecutionRequest, options: StartOptions, *, step_key: str | None = None
 ) -> pb.StartExecutionResponse:
+    """`step_key` is the idempotency key of the step that starts the execution, whose keys then derive from it."""
     traceparent = options.get("traceparent")
     metadata = {"traceparent": traceparent} if traceparent else {}
+    retry_for = None
+    if step_key:
+        # Only the step repeats the request, so that the node records an unknown outcome, and no slot is held meanwhile.
+        metadata["orbit-start-key"], retry_for = step_key, 0
     method, waits = "OrbitService/StartExecution", request.HasField("wait_ms")
     response = await rpc.call(
         method, request, pb.StartExecutionResponse, metadata=metadata, retry_for=retry_for, with_age=waits

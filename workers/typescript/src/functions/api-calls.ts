@@ -27,9 +27,11 @@ export function startBody(replay: Replay, target: Target, input: string, id?: st
     const { stepId, signal, traceparent } = task;
     const executionId = id ?? startedId(replay, stepId);
     const request = { workflow: target.name, version: target.version, executionId, input: Buffer.from(input) };
+    // The execution's keys derive from this one, so they stay the same if the step runs again after a restore.
+    const metadata = { "orbit-start-key": task.idempotencyKey };
     // Only the step repeats the request, so that the node records an unknown outcome, and no slot is held meanwhile.
     const { created } = await send(replay, (nodes) =>
-      nodes.call(api.startExecution, request, { signal, traceparent }, { retryForMs: 0 }),
+      nodes.call(api.startExecution, request, { signal, traceparent }, { retryForMs: 0, metadata }),
     );
     if (id !== undefined && !created && !(await mayHaveStarted(replay.options.nodes!(), id, task))) {
       const advice = "choose another id, or delete that execution";

@@ -147,7 +147,7 @@ pub(super) fn register(registry: &mut Registry<Service>) {
     ];
     registry
         .add_http(&START, start_http)
-        .parameters(&["traceparent", "retry_age"])
+        .parameters(&["traceparent", "retry_age", "start_key"])
         .body(Required("StartBody"))
         .returns(&[200, 201], Json("Started"))
         .grpc(start_grpc);
@@ -183,10 +183,7 @@ async fn find_or_create(service: &Service, request: StartExecution, time: Option
     {
         return Ok(found);
     }
-    Ok(match time {
-        None => service.engine().start(request).await?,
-        Some(time) => service.engine().start_delayed(request, time).await?,
-    })
+    Ok(service.engine().start_with(request, time, service.access().start_key.as_deref()).await?)
 }
 
 /// The state after the wait of a start. A failed wait yields `None`: an error would suggest that the start had failed.
@@ -203,7 +200,8 @@ async fn state_after(service: &Service, started: &Started, wait_ms: Option<u64>)
 }
 
 fn start_warning(service: &Service, request: &StartExecution) -> Option<String> {
-    service.engine().start_warning(request.execution_id.as_ref()?)
+    let id = request.execution_id.as_ref().filter(|_| service.access().start_key.is_none())?;
+    service.engine().start_warning(id)
 }
 
 pub(super) fn check_start(service: &Service, request: &StartExecution) -> Result<()> {

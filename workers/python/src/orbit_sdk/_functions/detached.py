@@ -43,8 +43,7 @@ async def send(client: Client, arguments: dict[str, Any], id: str, version: str,
     """False if the id belongs to an execution that no attempt of this step has started."""
     options = _start.StartOptions(id=id, version=version, traceparent=ctx.traceparent)
     request = _start.start_request(arguments["workflow"], await client._payloads.encode(arguments["input"]), options)
-    # Only the step repeats the request, so that the node records an unknown outcome, and no slot is held meanwhile.
-    response = await _start.send(client._rpc, request, options, retry_for=0)
+    response = await _start.send(client._rpc, request, options, step_key=ctx.idempotency_key)
     return response.created or not arguments["id"] or await _may_have_started(client, id, ctx)
 
 
