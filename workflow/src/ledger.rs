@@ -7,7 +7,6 @@
 //! - `scopes`: which blocks and steps are open, closing or given up
 //! - `fold`: the fold itself; `effects`, `signals`: the states and open items that follow from it
 //! - `collected`: the signals that a function keeps although their block was stopped
-//! - `overtaken`: the signals that a function has passed over
 //! - `trigger`: the events after which a run may have an open item
 
 mod collected;
@@ -138,6 +137,8 @@ named! {
         LateSuccess = "late_success",
         /// The run went on without a signal that it had taken or passed over.
         DroppedSignal = "dropped_signal",
+        /// Signals were repeated after a restore, and their steps may have other keys than in the lost cluster.
+        RepeatedSignal = "repeated_signal",
         /// A rerun was cancelled, and nothing has taken its place.
         CancelledRerun = "cancelled_rerun",
         /// The run has failed or timed out. An operator can settle this too, but it says nothing about effects.
@@ -203,7 +204,7 @@ impl Item {
     #[must_use]
     pub fn name(&self) -> String {
         match (self.kind, self.signal) {
-            (ItemKind::Failure | ItemKind::CancelledRerun, _) => self.kind.name().to_owned(),
+            (ItemKind::Failure | ItemKind::CancelledRerun | ItemKind::RepeatedSignal, _) => self.kind.name().to_owned(),
             (kind, Some(seq)) => format!("{}:{seq}", kind.name()),
             (kind, None) => format!("{}:{}", kind.name(), &*self.unit),
         }

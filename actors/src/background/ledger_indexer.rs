@@ -245,7 +245,7 @@ async fn hand_to_ancestor(
         let unit = router.shard(&owner).read(ReadParentUnit(link)).await?;
         let Some(unit) = unit.filter(|unit| unit.child_id.as_ref() == Some(&id)) else { break };
         let is_covered = |kind: &str, since_ms| {
-            kind != ItemKind::DroppedSignal.name()
+            ![ItemKind::DroppedSignal, ItemKind::RepeatedSignal].map(ItemKind::name).contains(&kind)
                 && unit.undone_since_ms.is_some_and(|undone_ms| since_ms <= undone_ms)
         };
         if folded.items.iter().any(|item| is_covered(&item.kind, item.since_ms)) {

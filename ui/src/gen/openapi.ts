@@ -146,7 +146,7 @@ export interface components {
             finished_until?: string | number | null;
             id_prefix?: string | null;
             parent?: string | null;
-            problem?: "stuck" | "internal_error" | "suspended" | "no_worker" | "retrying" | "long_pause" | "refused_migration" | "compensation_failed" | "failed" | null | "stalled" | "uncertain_effects" | "time_ahead" | "long_attempt" | "late_success" | "dropped_signal" | "cancelled_rerun";
+            problem?: "stuck" | "internal_error" | "suspended" | "no_worker" | "retrying" | "long_pause" | "refused_migration" | "compensation_failed" | "failed" | null | "stalled" | "uncertain_effects" | "time_ahead" | "long_attempt" | "late_success" | "dropped_signal" | "cancelled_rerun" | "repeated_signal";
             schedule?: string | null;
             since?: string | number | null;
             status?: string | null;

@@ -23,7 +23,7 @@ const STYLES: [Tone, IconName, string[]][] = [
   ["warning", "warning", ["suspended", "stuck", "incomplete", "degraded", "warning"]],
   ["warning", "cancel", ["withdrawn", "refused_migration", "cancelled_rerun"]],
   ["warning", "skip", ["dropped", "dropped_signal"]],
-  ["warning", "retry", ["retrying", "retry_wait", "retry"]],
+  ["warning", "retry", ["retrying", "retry_wait", "retry", "repeated_signal"]],
   ["warning", "pause", ["paused", "long_pause"]],
   ["warning", "worker", ["no_worker"]],
   ["warning", "clock", ["expired", "time_ahead", "long_attempt"]],

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::collected::CollectedSignals;
 use super::scopes::Scopes;
-use super::signals::is_redelivery;
+use super::signals::{is_redelivery, repeated_item};
 use super::stored_notes;
 use super::{Handover, Item, ItemKind, Ledger, Note, Receiver, Resolution};
 use crate::decide::facts::Facts;
@@ -13,7 +13,7 @@ use crate::definition::extras::LoadedDefinition;
 use crate::event::working::{Event, Recorded, StepScheduled};
 use crate::event::{RedriveAction, ResultKind, Seq};
 use crate::function::{is_activation, unhandled_wait};
-use crate::key::{self, COMPENSATE, Key};
+use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::limit_cancel::is_by_limit;
 use crate::state::RowError;
 use crate::state::RunStatus;
@@ -71,6 +71,8 @@ pub(super) struct Signal {
     pub(super) received_at_ms: u64,
     pub(super) receiver: Option<Key>,
     pub(super) is_redelivery: bool,
+    /// True if it arrived while the run was ending, for a function in an end handler.
+    pub(super) is_for_end_handler: bool,
 }
 
 /// The fold of one run. Apply its events in order, then [`finish`](Self::finish) it.
@@ -86,6 +88,8 @@ pub struct LedgerFold {
     pub(super) undos: BTreeMap<Key, Undo>,
     pub(super) signals: BTreeMap<Seq, Signal>,
     pub(super) collected: CollectedSignals,
+    /// The last signal that a function got before its restored cluster ran again.
+    pub(super) last_repeated_signal: Option<Moment>,
     /// The waits whose signals an SDK has reported as unhandled.
     pub(super) unhandled: HashMap<Key, Moment>,
     /// True if a function of the run awaits signals, under rules 3.
@@ -212,7 +216,12 @@ impl LedgerFold {
                     received_at_ms: self.last.at_ms,
                     receiver: None,
                     is_redelivery: is_redelivery(event.dedup_id.as_deref()),
+                    is_for_end_handler: self.scopes.is_closing(ROOT),
                 };
+                // Before the start, a signal with an earlier time was carried from the last run.
+                if self.has_started && event.arrived_at_ms.is_some() {
+                    self.last_repeated_signal = Some(self.last);
+                }
                 self.signals.insert(self.last.seq, signal);
             }
             Event::SignalConsumed(event) => self.take_signal(Some(event.signal_seq), &event.step),
@@ -291,6 +300,7 @@ impl LedgerFold {
         let mut ledger = Ledger::default();
         self.add_effects(&mut ledger, handover, has_compensation);
         self.add_signals(&mut ledger);
+        ledger.items.extend(self.last_repeated_signal.map(repeated_item));
         let resolution = handover.map(|handover| Resolution::HandedOver(handover.to.clone()));
         let of_run = Vec::from_iter(self.failed_handler_items(&mut ledger).into_iter().chain(self.outcome_item()));
         ledger.items.extend(of_run.into_iter().map(|item| Item { resolution: resolution.clone(), ..item }));

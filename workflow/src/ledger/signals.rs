@@ -23,6 +23,14 @@ fn taken_item(seq: Seq, name: &str, receiver: &Key, since: Moment) -> Item {
     Item { signal: Some(seq), ..Item::new(ItemKind::DroppedSignal, receiver, since, message) }
 }
 
+/// A step's key follows its place in the run, and that can depend on the time of a signal, which a restore has lost.
+/// Only the code knows whether it does.
+pub(super) fn repeated_item(since: Moment) -> Item {
+    let message = "Signals were repeated after a restore. If their time decides what the code does, their steps may \
+                   have new idempotency keys, or those of other work";
+    Item::new(ItemKind::RepeatedSignal, &Key::root(), since, message.to_owned())
+}
+
 impl LedgerFold {
     pub(super) fn add_signals(&self, ledger: &mut Ledger) {
         let lists_buffer = self.has_listening_function && self.status == RunStatus::Completed;
@@ -72,12 +80,14 @@ impl LedgerFold {
                     ledger.items.push(Item { signal: Some(seq), ..item });
                 }
                 // Its sender was told that it was accepted, and no rule can tell whether the code still wanted it.
-                None if lists_buffer && state == SignalState::Buffered => {
+                None if (lists_buffer || signal.is_for_end_handler && self.is_over())
+                    && state == SignalState::Buffered =>
+                {
                     let message = format!("The signal {} was accepted, but the function ended without it", signal.name);
                     let item = Item::new(ItemKind::DroppedSignal, &Key::root(), self.last, message);
                     ledger.items.push(Item { signal: Some(seq), ..item });
                 }
-                None => {}
+                None => ledger.is_pending |= signal.is_for_end_handler && !self.is_over(),
             }
             ledger.signals.push(SignalRow {
                 seq,

@@ -36,7 +36,10 @@ pub fn may_open_item(event: &Event, facts: &Facts<'_>) -> bool {
             event.reason.is_bad() && (key::is_handler_path(&event.step) || has_signal(&event.step))
         }
         Event::StepAdded(event) => unhandled_wait(event).is_some(),
-        Event::SignalReceived(event) => is_redelivery(event.dedup_id.as_deref()),
+        Event::SignalReceived(event) => {
+            is_redelivery(event.dedup_id.as_deref())
+                || facts.state.closing(ROOT).is_some_and(|closing| closing.reason.is_bad())
+        }
         _ => false,
     }
 }

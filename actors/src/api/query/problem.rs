@@ -17,6 +17,7 @@ pub(crate) enum ProblemKind {
     RefusedMigration,
     CompensationFailed,
     LateSuccess,
+    RepeatedSignal,
     DroppedSignal,
     Failed,
     CancelledRerun,
@@ -25,7 +26,7 @@ pub(crate) enum ProblemKind {
 
 impl ProblemKind {
     /// The kinds in the order of the API's groups. A new kind goes last, so that the others keep their positions.
-    pub(crate) const ALL: [Self; 15] = [
+    pub(crate) const ALL: [Self; 16] = [
         Self::InternalError,
         Self::Suspended,
         Self::NoWorker,
@@ -41,6 +42,7 @@ impl ProblemKind {
         Self::LateSuccess,
         Self::DroppedSignal,
         Self::CancelledRerun,
+        Self::RepeatedSignal,
     ];
     /// The kinds that an unfinished execution can have. A long attempt may be healthy, so a batch must name it.
     const STUCK: [Self; 8] = [
@@ -73,6 +75,7 @@ impl ProblemKind {
             Self::LateSuccess => "late_success",
             Self::DroppedSignal => "dropped_signal",
             Self::CancelledRerun => "cancelled_rerun",
+            Self::RepeatedSignal => "repeated_signal",
         }
     }
 
@@ -83,7 +86,7 @@ impl ProblemKind {
 
     /// True for a kind that nodes before format 6 do not know.
     pub(crate) fn is_since_ledger(self) -> bool {
-        matches!(self, Self::LateSuccess | Self::DroppedSignal | Self::CancelledRerun)
+        matches!(self, Self::LateSuccess | Self::DroppedSignal | Self::CancelledRerun | Self::RepeatedSignal)
     }
 
     /// The statuses of the executions that can have this problem. An open item can go with any status, but has these
@@ -94,9 +97,11 @@ impl ProblemKind {
             Self::Suspended | Self::RefusedMigration | Self::TimeAhead | Self::LongAttempt => &["RUNNING", "PAUSED"],
             Self::NoWorker | Self::Retrying => &["RUNNING"],
             Self::LongPause => &["PAUSED"],
-            Self::CompensationFailed | Self::UncertainEffects | Self::LateSuccess | Self::DroppedSignal => {
-                &["FAILED", "TIMED_OUT", "CANCELLED"]
-            }
+            Self::CompensationFailed
+            | Self::UncertainEffects
+            | Self::LateSuccess
+            | Self::DroppedSignal
+            | Self::RepeatedSignal => &["FAILED", "TIMED_OUT", "CANCELLED"],
             Self::CancelledRerun => &["CANCELLED"],
             Self::Failed => &["FAILED", "TIMED_OUT"],
         }

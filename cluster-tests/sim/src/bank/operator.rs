@@ -27,8 +27,15 @@ const BULK_RERUN: &str = "-rerun-";
 pub(super) const ONLY_AT: &str = "only at ";
 
 /// The problems that a settlement closes.
-const SETTLED_PROBLEMS: [&str; 6] =
-    ["failed", "uncertain_effects", "compensation_failed", "late_success", "dropped_signal", "cancelled_rerun"];
+const SETTLED_PROBLEMS: [&str; 7] = [
+    "failed",
+    "uncertain_effects",
+    "compensation_failed",
+    "late_success",
+    "dropped_signal",
+    "cancelled_rerun",
+    "repeated_signal",
+];
 
 /// The id of the first execution of a chain of reruns.
 pub(super) fn origin_id(id: &str) -> &str {

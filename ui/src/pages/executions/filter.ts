@@ -53,6 +53,7 @@ export const ITEM_KINDS = [
   "late_success",
   "uncertain_effects",
   "dropped_signal",
+  "repeated_signal",
   "cancelled_rerun",
 ];
 export const FAILURE_KINDS = [...ITEM_KINDS, "failed"];

@@ -62,6 +62,11 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
     advice: "A signal was accepted, but its handling failed or was stopped. Deliver it again, or settle it.",
     others: [],
   },
+  repeated_signal: {
+    advice:
+      "Signals were repeated after a restore, and their steps may have other keys. Compare the effects with their receivers, then settle it.",
+    others: [],
+  },
   cancelled_rerun: {
     advice: "A rerun was cancelled after it had changed something. Check its effects, then rerun or settle it.",
     others: [],

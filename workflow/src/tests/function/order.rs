@@ -95,7 +95,7 @@ fn overdue_timer_wins_a_race_only_against_later_signals() {
 }
 
 #[test]
-fn signal_that_is_repeated_after_a_restore_wins_against_an_overdue_sleep() {
+fn signal_that_is_repeated_after_a_restore_is_listed_and_wins_against_an_overdue_sleep() {
     for (is_restored, expected) in
         [(true, r#"{"value":2,"winner":"vote"}"#), (false, r#"{"value":null,"winner":"end"}"#)]
     {
@@ -106,6 +106,8 @@ fn signal_that_is_repeated_after_a_restore_wins_against_an_overdue_sleep() {
         run.request(&[("r@1", RACE), ("r@1.vote@1", VOTE), ("r@1.end@1", SLEEP)]);
         run.run.set_restore_point(is_restored.then_some(restore_point_ms));
         assert_eq!(run.after_ms(60_000).signal("go", "2").result_of("main.r@1"), expected);
+        let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
+        assert_eq!(ledger.open_items().any(|item| item.name() == "repeated_signal"), is_restored);
         assert_eq!(run.request(&[]).returns("main", "1").output(), "1");
     }
 }

@@ -1,11 +1,12 @@
 //! Signals that had no effect go back to the buffer.
 
 use super::*;
+use crate::command::SendSignal;
 use crate::command::redeliver::Redeliver;
 use crate::command::release::ReleaseNext;
 use crate::command::update_function::EntryDetails;
 use crate::event::Seq;
-use crate::ledger::LedgerFold;
+use crate::ledger::{LedgerFold, may_open_item};
 
 const WAIT: &str = r#"{"kind":"await","target":"go"}"#;
 const SCOPE: &str = r#"{"kind":"scope"}"#;
@@ -178,6 +179,39 @@ fn signal_of_a_failed_block_is_an_item_only_if_the_function_or_its_run_goes_on()
         let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
         assert_eq!(ledger.open_items().count(), items, "{body} {goes_on}");
     }
+}
+
+#[test]
+fn function_in_an_end_handler_gets_the_signals_that_it_uses() {
+    let body = edited(
+        &edited(MAIN, "{go: {}}", "{go: {}, other: {}}"),
+        "result:",
+        "handlers: {exit: [{id: last, function: f}]}\nresult:",
+    );
+    let mut run = started(&body);
+    run.dispatch("main.@1");
+    let token = run.returns("main", "1").dispatch("on:exit.last.@1");
+    let send = |name: &str| SendSignal { name: name.into(), payload: json("7"), dedup_id: None };
+    assert!(run.run.handle(run.now_ms, send("other")).is_err_and(|error| error.code() == "EXECUTION_FINISHED"));
+    run.signal("go", "7").handle(UpdateFunction::new(&token, adding("on:exit.last.w@1", WAIT, "null")));
+    assert_eq!(run.run.state().unit("on:exit.last.w@1").unwrap().output, Some(json("7")));
+    run.handle(UpdateFunction::new(&token, adding("on:exit.last.w@2", WAIT, "null")));
+    assert_eq!(run.signal("go", "8").status("on:exit.last.w@2"), Status::Succeeded);
+    run.handle(UpdateFunction::new(&token, FunctionEntry::Return("on:exit.last".into(), json("null"))));
+    assert_eq!(run.output(), "1");
+    assert!(run.run.handle(run.now_ms, send("go")).is_err());
+}
+
+#[test]
+fn surplus_signal_of_an_end_handler_is_an_item_although_the_run_was_cancelled() {
+    let mut run = started(&edited(MAIN, "result:", "handlers: {cancel: [{id: last, function: f}]}\nresult:"));
+    run.handle(Cancel { reason: String::new(), force: false });
+    let token = run.dispatch("on:cancel.last.@1");
+    run.signal("go", "1");
+    assert!(may_open_item(&run.history.last().unwrap().event, &run.run.facts(0)));
+    run.handle(UpdateFunction::new(&token, FunctionEntry::Return("on:cancel.last".into(), json("null"))));
+    let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
+    assert_eq!(ledger.open_items().filter(|item| item.signal.is_some()).count(), 1);
 }
 
 #[test]

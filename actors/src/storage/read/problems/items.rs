@@ -20,11 +20,12 @@ use crate::storage::run_snapshot::RunSnapshot;
 const NAMED_UNITS_MAX: usize = 10;
 
 /// The problem of each kind of open item.
-const KINDS: [(ItemKind, ProblemKind); 5] = [
+const KINDS: [(ItemKind, ProblemKind); 6] = [
     (ItemKind::Doubt, ProblemKind::UncertainEffects),
     (ItemKind::FailedUndo, ProblemKind::CompensationFailed),
     (ItemKind::LateSuccess, ProblemKind::LateSuccess),
     (ItemKind::DroppedSignal, ProblemKind::DroppedSignal),
+    (ItemKind::RepeatedSignal, ProblemKind::RepeatedSignal),
     (ItemKind::CancelledRerun, ProblemKind::CancelledRerun),
 ];
 

@@ -46,8 +46,8 @@ pub(crate) struct List {
     #[arg(long, conflicts_with = "problem")]
     stuck: bool,
     /// Filter by problem: suspended, retrying, no_worker, internal_error, stalled, long_pause, refused_migration,
-    /// long_attempt, time_ahead, failed, compensation_failed, uncertain_effects, late_success, dropped_signal or
-    /// cancelled_rerun.
+    /// long_attempt, time_ahead, failed, compensation_failed, uncertain_effects, late_success, dropped_signal,
+    /// repeated_signal or cancelled_rerun.
     #[arg(long, value_name = "KIND")]
     problem: Option<String>,
     /// Only executions that failed with this code, or that have a suspended or retrying step with it.

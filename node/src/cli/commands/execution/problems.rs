@@ -26,7 +26,7 @@ pub(crate) struct Problems {
 }
 
 /// The next step for each kind of problem.
-const REMEDIES: [(&str, &str); 15] = [
+const REMEDIES: [(&str, &str); 16] = [
     ("internal_error", "`orbit show ID` has the error, and `orbit cancel --force ID` ends the execution"),
     ("stalled", "check `orbit cluster` and the log; the work continues once the cause is gone"),
     ("time_ahead", "their timers count from the wrong time; see \"A clock that was far ahead\" in the manual"),
@@ -40,6 +40,7 @@ const REMEDIES: [(&str, &str); 15] = [
     ("uncertain_effects", "check these steps in the systems that they call; a redrive keeps their idempotency keys"),
     ("late_success", "`orbit effects ID` lists what succeeded after its undo; check it, then settle its item"),
     ("dropped_signal", "`orbit effects ID` lists the signals, and says how to deliver or settle them"),
+    ("repeated_signal", "compare `orbit effects ID` with its receivers; `orbit pause ID` holds its steps meanwhile"),
     ("cancelled_rerun", "`orbit effects ID` shows what the rerun has done; rerun it, or settle its item"),
     ("failed", "fix the cause, then run `orbit redrive ID` or `orbit redrive --filter problem=failed,error_code=CODE`"),
 ];
