@@ -77,13 +77,9 @@ impl EngineCore {
             StartExecution { fairness_key, priority, traceparent: context.traceparent, ..start_of(&definition, input) };
         let (from_step, with_input) = (request.from_step.clone(), request.input.is_some());
         let predecessor = existing.map_or_else(|| is_linked.then(|| chain.last.clone()), |origin| origin.predecessor);
+        let time = context.scheduled_at_ms.map(StartTime::At);
         let rerun = Rerun {
-            start: Start {
-                request: start,
-                definition,
-                time: context.scheduled_at_ms.map(StartTime::At),
-                key_seed: None,
-            },
+            start: Start { request: start, definition, time, key_seed: None },
             origin: RerunOrigin { execution_id: chain.owner.clone(), run, from_step, predecessor, with_input },
             kept,
             schedule_id: context.schedule_id,
