@@ -32,6 +32,7 @@ mod rocks_read;
 mod rocks_read_test;
 #[cfg(test)]
 mod rocks_test;
+mod rocks_unfinished;
 
 use std::future::Future;
 use std::ops::ControlFlow;

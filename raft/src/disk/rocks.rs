@@ -23,6 +23,7 @@ use super::rocks_image::{RocksFrozen, SstFile, SstWriter};
 use super::rocks_options::StorageOptions;
 use super::rocks_options::{options, size_thread_pools};
 use super::rocks_read::{SnapshotView, bounded, get, read_error};
+use super::rocks_unfinished::UnfinishedBlobs;
 use super::{Batch, Disk, Error, KeyRange, Op, StateDisk, View, Visit};
 
 /// The purpose of a database, which selects its tuning.
@@ -94,7 +95,9 @@ impl RocksDisk {
         }
         let marker = (role == RocksRole::Log && path.is_dir()).then(|| SyncMarker::lock(path)).transpose()?;
         let synced = marker.as_ref().map(SyncMarker::read).transpose()?.flatten();
+        let unfinished = UnfinishedBlobs::find(path);
         let db = recovery::open(path, options, synced)?;
+        unfinished.delete(&db).map_err(|e| Error::failed("deleting an unfinished blob file", e))?;
         let scratch = path.join("scratch");
         clear_scratch(&scratch).map_err(|e| Error::failed("clearing the scratch directory", e))?;
         Ok(RocksDisk {
