@@ -76,10 +76,7 @@ impl EngineCore {
             Some(id) => valid_new_id(id)?,
             None => self.new_id(&router),
         };
-        // Older nodes would drop the seed on the way to the shard.
-        let step_key = step_key.filter(|_| router.formats.current() >= format::LEDGER);
-        let key_seed = step_key.map(|key| workflow::key::child_key_seed(key, 0));
-        let start = Box::new(Start { request, definition, time, key_seed });
+        let start = Box::new(Start { request, definition, time, key_seed: self.seed_of_step(step_key) });
         let shard = router.shard(&id);
         if time.is_some() {
             shard.require_format(format::SCHEDULES)?;
@@ -88,6 +85,14 @@ impl EngineCore {
             Response::Started(started) => Ok(started),
             _ => Err(unexpected_response()),
         }
+    }
+
+    /// The seed of an execution that the step with this key starts. Nodes before format 6 would drop it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn seed_of_step(&self, step_key: Option<&str>) -> Option<u64> {
+        let key = step_key.filter(|_| self.router().is_ok_and(|router| router.formats.current() >= format::LEDGER))?;
+        Some(workflow::key::child_key_seed(key, 0))
     }
 
     /// Generates an id that sorts by creation time.

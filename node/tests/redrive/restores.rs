@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use tempfile::TempDir;
 
 use super::*;
+use crate::compat::{compat, copy};
 
 fn backed_up(documents: &[&str]) -> (Shop, TempDir) {
     let target = tempfile::tempdir().unwrap();
@@ -19,9 +20,10 @@ fn back_up(shop: &Shop) -> String {
 
 /// A paused cluster with the data of a backup.
 fn restore(old: Shop, target: &TempDir, backup: &str) -> Shop {
+    let shards = old.get("cluster/placement")["shards"].as_array().unwrap().len();
     drop(old);
     let mut node = NodeProcess::new();
-    node.start("server", &format!("--backup-target={}", target.path().display()));
+    node.start("server", &format!("--backup-target={} --cluster-shards={shards}", target.path().display()));
     eventually("the node", || node.cli("backup list").ok());
     node.cli(&format!("backup restore {backup}")).unwrap();
     node.wait_until_ready();
@@ -223,6 +225,27 @@ fn repeated_start_warns_and_keeps_stable_keys() {
     assert_eq!([0, 1].map(|at| before[at].1 == after[at].1), [false, true]);
     assert_eq!(shop.post("executions", json!({"workflow": "plain"}))["warning"], Value::Null);
     assert_eq!(shop.post("executions", json!({"workflow": "plain", "execution_id": "plain"}))["warning"], Value::Null);
+}
+
+#[test]
+fn start_by_a_step_warns_until_the_cluster_format_keeps_its_keys() {
+    let target = tempfile::tempdir().unwrap();
+    let mut node = NodeProcess::new();
+    copy(&compat().join("0.9.0/store"), &node.dir.path().join("data"));
+    let store = "--data-dir=data --node-name=orbit-1 --cluster-shards=4";
+    node.start("dev", &format!("{store} --backup-target={} --backup-interval=off", target.path().display()));
+    node.wait_until_ready();
+    let old = Shop::on(node, &[&document("plain", "steps: [{id: charge, task: t}]")]);
+    let backup = back_up(&old);
+    let shop = restore(old, &target, &backup);
+    let warns = |id: &str| {
+        let body = json!({"workflow": "plain", "execution_id": id}).to_string();
+        shop.node.ok(Ask::new("POST", "/v1/executions").header("orbit-start-key", id).json(&body))["warning"]
+            .is_string()
+    };
+    assert!(warns("before"));
+    shop.post("cluster/raise", json!({}));
+    assert!(!warns("after"));
 }
 
 #[test]

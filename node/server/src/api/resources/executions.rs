@@ -200,8 +200,8 @@ async fn state_after(service: &Service, started: &Started, wait_ms: Option<u64>)
 }
 
 fn start_warning(service: &Service, request: &StartExecution) -> Option<String> {
-    let id = request.execution_id.as_ref().filter(|_| service.access().start_key.is_none())?;
-    service.engine().start_warning(id)
+    let keeps_keys = service.engine().seed_of_step(service.access().start_key.as_deref()).is_some();
+    service.engine().start_warning(request.execution_id.as_ref().filter(|_| !keeps_keys)?)
 }
 
 pub(super) fn check_start(service: &Service, request: &StartExecution) -> Result<()> {
