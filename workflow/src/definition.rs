@@ -20,6 +20,7 @@ mod extensions;
 pub(crate) mod extras;
 pub(crate) mod function;
 pub(crate) mod progress;
+pub(crate) mod signal_timing;
 
 /// A registered workflow document, immutable.
 #[derive(Debug)]

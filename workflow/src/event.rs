@@ -256,7 +256,7 @@ list::events! {
         #![serde(default, skip_serializing_if = "Option::is_none")]
         dedup_id: Option<String>,
     } + {
-        /// The time from which a function counts it: its arrival in an earlier run, or the cluster's restore point.
+        /// The time from which it counts, if an earlier run received it or a lost cluster may have.
         arrived_at_ms: u64,
     }
     /// An `await` consumed a signal.

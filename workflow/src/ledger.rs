@@ -137,7 +137,7 @@ named! {
         LateSuccess = "late_success",
         /// The run went on without a signal that it had taken or passed over.
         DroppedSignal = "dropped_signal",
-        /// Signals were repeated after a restore, and their steps may have other keys than in the lost cluster.
+        /// Signals may repeat those of a lost cluster, and their steps may have other keys than there.
         RepeatedSignal = "repeated_signal",
         /// A rerun was cancelled, and nothing has taken its place.
         CancelledRerun = "cancelled_rerun",

@@ -7,6 +7,10 @@
 
 use orbit_wire::engine::RestoreRecord;
 use tokio::sync::watch;
+use workflow::state::Head;
+
+/// The time after a resume or a recovery in which a signal may repeat a lost one.
+const SIGNAL_REPEATS_MS: u64 = 86_400_000;
 
 /// This node's copy of the restore record. Clones share the state.
 #[derive(Clone, Debug)]
@@ -26,10 +30,22 @@ impl ClusterPause {
         is_running(&self.0.borrow())
     }
 
-    /// The time of the restore point, until timers run again.
-    pub(crate) fn restore_point_ms(&self) -> Option<u64> {
+    /// The time from which a signal to this run counts, if the lost cluster may have had it too. Until timers run
+    /// again, that is the restore point. Steps, relays and clients then go on to repeat signals for a while.
+    pub(crate) fn repeat_time_ms(&self, head: &Head, has_key_seed: bool, now_ms: u64) -> Option<u64> {
         let record = self.0.borrow();
-        (!is_running(&record)).then_some(record.time_ms)
+        if !is_running(&record) {
+            return Some(record.time_ms);
+        }
+        let continued_at_ms = record.resumed_at_ms.max(record.recovered_at_ms)?;
+        // Keys derive from the seed, or else from the creation time, which a run has from its first event on.
+        let may_have_old_keys = has_key_seed || head.seq > 0 && head.first_created_at_ms <= continued_at_ms;
+        (may_have_old_keys && now_ms <= continued_at_ms + SIGNAL_REPEATS_MS).then_some(now_ms)
+    }
+
+    /// True after a restore or a quorum recovery.
+    pub(crate) fn has_lost_writes(&self) -> bool {
+        self.is_restored() || self.0.borrow().recovered_at_ms.is_some()
     }
 
     /// Ends the pause if the stored record says so.
@@ -85,6 +101,20 @@ mod tests {
     use orbit_wire::engine::OutagePeriod;
 
     use super::*;
+
+    #[test]
+    fn signal_may_be_a_repeat_for_a_day_unless_its_execution_has_new_keys() {
+        let resumed = RestoreRecord { resumed_at_ms: Some(100), ..RestoreRecord::default() };
+        let recovered =
+            RestoreRecord { resumed_at_ms: Some(5), recovered_at_ms: Some(100), ..RestoreRecord::default() };
+        let head = |seq, first_created_at_ms| Head { seq, first_created_at_ms, ..Head::default() };
+        for pause in [resumed, recovered].map(ClusterPause::new) {
+            let runs = [(head(1, 50), false), (head(1, 150), true), (head(1, 150), false), (head(0, 0), false)];
+            let times = runs.map(|(head, has_key_seed)| pause.repeat_time_ms(&head, has_key_seed, 200));
+            assert_eq!(times, [Some(200), Some(200), None, None]);
+            assert_eq!(pause.repeat_time_ms(&head(1, 50), true, 101 + SIGNAL_REPEATS_MS), None);
+        }
+    }
 
     #[test]
     fn timeout_is_extended_by_the_outages_since_its_start() {

@@ -40,9 +40,10 @@ impl EngineCore {
 
     /// The backup that this cluster was restored from, if any, and the report of its resume.
     pub async fn restore_report(&self) -> Result<pb::Restore> {
-        let Row { stored: Some(_), value: record } = self.restore_row().await? else {
+        let record = self.restore_row().await?.value;
+        if record.backup.is_empty() {
             return Ok(pb::Restore { status: "NONE".to_owned(), ..Default::default() });
-        };
+        }
         Ok(pb::Restore {
             status: if record.paused { "PAUSED" } else { "RESUMED" }.to_owned(),
             resumed_at_ms: record.resumed_at_ms,

@@ -33,13 +33,13 @@ impl ExecutionActorState {
     /// Marks the newest run, if these events or a new note may have changed its open items.
     pub(super) fn mark_ledger(&mut self, commit: &mut CommitBatch, events: &[Recorded]) -> Result<Option<Write>> {
         let is_listed_in_record = self.context.formats.current() == format::UNCERTAIN_RUNS;
-        let is_restored = self.context.pause.is_restored();
+        let has_lost_writes = self.context.pause.has_lost_writes();
         let Some(LoadedRun { run, number, notes, .. }) = &mut self.loaded else { return Ok(None) };
         let facts = run.facts(0);
         let is_rerun = || ledger::rerun_origin(&notes.annotations).is_some();
         let is_trigger = |event: &Event| match event {
             Event::WorkflowCancelled(_) if is_rerun() => true,
-            Event::SignalReceived(signal) if signal.arrived_at_ms.is_some() && is_restored => true,
+            Event::SignalReceived(signal) if signal.arrived_at_ms.is_some() && has_lost_writes => true,
             _ => may_open_item(event, &facts),
         };
         let number = *number;

@@ -53,7 +53,8 @@ impl ExecutionActorState {
         let Some(LoadedRun { run, notes, .. }) = self.loaded.as_mut() else { return };
         run.set_continues_children(format::continues_children(self.context.formats.current()));
         run.set_keeps_ledger(self.context.formats.current() >= format::LEDGER);
-        run.set_restore_point(self.context.pause.restore_point_ms());
+        let now_ms = self.context.group.now_ms();
+        run.set_repeat_time(self.context.pause.repeat_time_ms(&run.state().head, run.key_seed().is_some(), now_ms));
         run.set_batch_events_max(commit.reduced_size.unwrap_or(BATCH_EVENTS_MAX));
         if !run.definition().attributes.is_empty() {
             let definitions = self.context.definitions.clone();

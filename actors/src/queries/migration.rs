@@ -312,7 +312,8 @@ fn with_copy<T>(context: &Context, id: &str, use_run: impl FnOnce(Run, &RunRecor
     let mut run = annotations::restore(run, &record);
     run.set_continues_children(format::continues_children(context.formats.current()));
     run.set_keeps_ledger(context.formats.current() >= format::LEDGER);
-    run.set_restore_point(context.pause.restore_point_ms());
+    let now_ms = context.group.now_ms();
+    run.set_repeat_time(context.pause.repeat_time_ms(&run.state().head, run.key_seed().is_some(), now_ms));
     let result = use_run(run, &record);
     rows.failure().map_or(result, |failure| Err(of_storage(failure)))
 }

@@ -35,7 +35,7 @@ use crate::cluster::{bootstrap, members};
 use crate::error::{Code, Error, Result};
 use crate::failure::{of_commit, of_storage};
 use crate::format;
-use crate::storage::{placement, table};
+use crate::storage::{backup, placement, table};
 
 pub use orbit_raft::quorum_recovery::finish_interrupted;
 pub use report::{AffectedExecution, GroupReport, Report};
@@ -189,6 +189,9 @@ async fn repair(
     schedules::reconcile(&shards).await?;
     correlation::reconcile(&shards).await?;
     permits::reconcile(&meta.group, &shards).await?;
+    if record.format >= format::LEDGER {
+        record_time(&meta.group).await?;
+    }
 
     // Learners count as catching up only in shards with placement rows. In other shards and in the metadata group,
     // learners are permanent and as current as voters.
@@ -208,6 +211,13 @@ async fn repair(
     groups.extend((0..).zip(&shards).map(|(shard, replica)| describe(Some(shard), replica)));
     let nodes = addresses.keys().map(|node| node.0).collect();
     Ok((Report { cluster, node: meta.node.0, nodes, removed_nodes, groups, affected }, addresses))
+}
+
+/// Stores the time of the recovery, after which signals may repeat lost ones.
+async fn record_time(meta: &GroupHandle) -> Result<()> {
+    let mut record = meta.read(backup::restore)?.value;
+    record.recovered_at_ms = Some(meta.now_ms());
+    commit(meta, vec![table::put(backup::restore_key(), table::encode(&record))]).await
 }
 
 fn refusal(message: String) -> Error {

@@ -107,7 +107,7 @@ pub(crate) fn state(reader: &Reader<'_>) -> Result<Row<BackupState>> {
     row(reader, &state_key())
 }
 
-/// The row of the metadata group that records which backup the cluster was restored from.
+/// The row of the metadata group that records which backup the cluster was restored from, and its last recovery.
 pub(crate) fn restore(reader: &Reader<'_>) -> Result<Row<RestoreRecord>> {
     row(reader, &restore_key())
 }

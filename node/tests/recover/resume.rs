@@ -120,6 +120,64 @@ fn execution_that_a_step_starts_again_after_a_restore_keeps_its_keys() {
     node.cli("admin check").unwrap();
 }
 
+/// Workflows with the signal `go`, by name.
+const LISTENERS: [(&str, &str); 9] = [
+    ("account", FUNCTION),
+    ("stable", "stable_keys: true, steps: [{id: a, await: {signal: go, timeout: 1h}, repeat: {until: 'false'}}]"),
+    ("parent", "steps: [{id: a, workflow: {name: account, version: 1.0.0}}]"),
+    ("sender", "steps: [{id: a, signal: {name: go, execution: forwarded}}]"),
+    ("timed_loop", "steps: [{id: a, steps: [{id: b, await: {signal: go}}], deadline: 1h, for: {each: '[1, 2]'}}]"),
+    (
+        "timed_runs",
+        "steps: [{id: a, await: {signal: go, timeout: 1h}}, {id: b, after: [a], continue_as_new: {input: {}}}]",
+    ),
+    ("plain_loop", "steps: [{id: a, await: {signal: go}, repeat: {until: 'false'}}]"),
+    ("one_wait", "steps: [{id: a, await: {signal: go, timeout: 1h}}]"),
+    ("nap", "steps: [{id: a, sleep: 1ms}]"),
+];
+const FUNCTION: &str = "functions: {f: {version: 1.0.0, uses: {signals: [go]}}}, steps: [{id: main, function: f}]";
+
+#[test]
+fn signal_after_a_resume_or_a_recovery_is_listed_if_its_time_can_change_old_keys() {
+    const DOCUMENTS: [&str; 4] = ["timed_loop", "timed_runs", "plain_loop", "one_wait"];
+    for is_restored in [true, false] {
+        let mut node = new_node();
+        for (name, body) in LISTENERS {
+            node.deploy(&format!("{{name: {name}, version: 1.0.0, signals: {{go: {{}}}}, {body}}}"));
+        }
+        ["direct", "forwarded", "quiet"].into_iter().for_each(|id| start(&node, "account", id, &json!({})));
+        DOCUMENTS.into_iter().for_each(|name| start(&node, name, name, &json!({})));
+        if is_restored {
+            back_up_and_restore(&mut node);
+            node.cli("cluster resume --yes").unwrap();
+        } else {
+            node.kill();
+            super::recover(&node, "--yes").unwrap();
+            restart(&mut node);
+            assert_eq!(get(&node, "cluster/restore")["status"], "NONE");
+        }
+        // A timer fires only once the messages of the pause have arrived.
+        node.cli("start nap --wait").unwrap();
+        node.cli("start sender --wait").unwrap();
+        ["account", "parent"].into_iter().for_each(|name| start(&node, name, name, &json!({})));
+        eventually("the child", || node.cli("signal parent.a go").ok());
+        for id in DOCUMENTS.into_iter().chain(["direct", "account"]) {
+            node.cli(&format!("signal {id} go")).unwrap();
+        }
+        node.cli("signal stable go --start-workflow stable").unwrap();
+        node.cli("signal fresh go --start-workflow account").unwrap();
+        let expected = ["direct", "forwarded", "parent.a", "stable", "timed_loop", "timed_runs"];
+        let listed = eventually("the problems", || {
+            let listed = get(&node, "executions?problem=repeated_signal")["executions"].take();
+            let mut ids = Vec::from_iter(listed.as_array()?.iter().map(|it| it["execution_id"].clone()));
+            ids.sort_by_key(Value::to_string);
+            (ids.len() >= expected.len()).then_some(ids)
+        });
+        assert_eq!(listed, expected);
+        node.cli("admin check").unwrap();
+    }
+}
+
 #[test]
 fn extended_timeouts_keep_their_remaining_time_and_the_report_is_stored() {
     let mut node = new_node();

@@ -30,7 +30,7 @@ impl Command for DeliverByKey<'_> {
         let is_awaited = keyed_wait(&facts, self.unit).is_some_and(|wait| wait.signals.contains(&self.name));
         let contract = facts.definition.signals.get(&self.name).filter(|_| is_awaited).ok_or(Refusal::NotInFlight)?;
         let payload = contract.with_rules(facts.rules).accept(self.payload).map_err(Refusal::InvalidSignal)?;
-        let arrived_at_ms = context.run.earlier_arrival_ms();
+        let arrived_at_ms = context.run.repeat_arrival_ms(&self.name);
         context.emit(SignalReceived { signal: self.name, payload, dedup_id: self.dedup_id, arrived_at_ms });
         let signal_seq = context.state().head.seq;
         context.emit(SignalConsumed { step: Key::from(self.unit), signal_seq });

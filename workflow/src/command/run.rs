@@ -11,6 +11,7 @@ use crate::decide::facts::Facts;
 use crate::decide::work_queue::WorkQueue;
 use crate::decide::{DecisionCost, Limits};
 use crate::definition::extras::LoadedDefinition;
+use crate::definition::signal_timing::can_affect_keys;
 use crate::event::Seq;
 use crate::event::working::Recorded;
 use crate::ledger::Note;
@@ -46,7 +47,7 @@ pub struct Run {
     pub(super) continues_children: bool,
     pub(super) keeps_ledger: bool,
     pub(super) needs_admission: bool,
-    pub(super) restore_point_ms: Option<u64>,
+    pub(super) repeat_time_ms: Option<u64>,
     pub(super) next_definition: Option<NextDefinition>,
     pub(super) batch_events_max: usize,
 }
@@ -120,7 +121,7 @@ impl Run {
             continues_children: false,
             keeps_ledger: false,
             needs_admission: false,
-            restore_point_ms: None,
+            repeat_time_ms: None,
             next_definition: None,
             batch_events_max: BATCH_EVENTS_MAX,
         }
@@ -156,15 +157,15 @@ impl Run {
         self.keeps_ledger = keeps_ledger;
     }
 
-    /// While this is set, a function's signals count from that time, because the lost cluster may have had them since.
-    pub fn set_restore_point(&mut self, at_ms: Option<u64>) {
-        self.restore_point_ms = at_ms;
+    /// While this is set, signals may repeat those of a lost cluster, and a function counts them from that time.
+    pub fn set_repeat_time(&mut self, at_ms: Option<u64>) {
+        self.repeat_time_ms = at_ms;
     }
 
-    /// The time from which a new signal counts, unless that is now.
-    pub(super) fn earlier_arrival_ms(&self) -> Option<u64> {
-        let tables = &self.state.tables;
-        self.restore_point_ms.filter(|_| tables.orders_results()).map(|at_ms| tables.not_before_last_arrival(at_ms))
+    /// The time from which a new signal counts, if it may be a repeat whose steps get other keys.
+    pub(super) fn repeat_arrival_ms(&self, signal: &str) -> Option<u64> {
+        let at_ms = self.repeat_time_ms.filter(|_| self.keeps_ledger && can_affect_keys(&self.definition, signal))?;
+        Some(self.state.tables.not_before_last_arrival(at_ms))
     }
 
     /// Gives the run its whole history for the next command, which needs it to check a corrected input.

@@ -86,7 +86,7 @@ impl Command for SendSignal {
             return Err(Refusal::SignalBufferFull);
         }
         let accepted = Accepted { run: state.head.run, seq: state.head.seq + 1 };
-        let arrived_at_ms = context.run.earlier_arrival_ms();
+        let arrived_at_ms = context.run.repeat_arrival_ms(&self.name);
         context.emit(SignalReceived { signal: self.name, payload, dedup_id: self.dedup_id, arrived_at_ms });
         Ok(accepted)
     }

@@ -161,7 +161,12 @@ impl StartRun {
     }
 
     pub(super) fn record_carried(&self, index: usize, context: &mut CommandContext<'_>) {
-        self.start.carried[index].record(self.arrivals_ms.get(index).copied().flatten(), context);
+        let carried = &self.start.carried[index];
+        let arrived_at_ms = match self.start.run {
+            1 => context.run.repeat_arrival_ms(&carried.signal),
+            _ => self.arrivals_ms.get(index).copied().flatten(),
+        };
+        carried.record(arrived_at_ms, context);
     }
 
     /// The run's first event, without the input's defaults and the attributes.

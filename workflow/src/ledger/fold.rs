@@ -88,7 +88,9 @@ pub struct LedgerFold {
     pub(super) undos: BTreeMap<Key, Undo>,
     pub(super) signals: BTreeMap<Seq, Signal>,
     pub(super) collected: CollectedSignals,
-    /// The last signal that a function got before its restored cluster ran again.
+    /// The place of the next signal that would be carried from the last run. Those directly follow the first event.
+    pub(super) next_carried: Option<Seq>,
+    /// The last signal that a lost cluster may have had too.
     pub(super) last_repeated_signal: Option<Moment>,
     /// The waits whose signals an SDK has reported as unhandled.
     pub(super) unhandled: HashMap<Key, Moment>,
@@ -198,6 +200,7 @@ impl LedgerFold {
 
     fn apply_to_run(&mut self, event: &Event) {
         match event {
+            Event::WorkflowCreated(event) if event.run > 1 => self.next_carried = Some(self.last.seq + 1),
             Event::WorkflowStarted(_) => self.has_started = true,
             Event::StepScheduled(event) => self.has_listening_function |= event.orders_results == Some(true),
             Event::CancelRequested(event) => {
@@ -218,8 +221,9 @@ impl LedgerFold {
                     is_redelivery: is_redelivery(event.dedup_id.as_deref()),
                     is_for_end_handler: self.scopes.is_closing(ROOT),
                 };
-                // Before the start, a signal with an earlier time was carried from the last run.
-                if self.has_started && event.arrived_at_ms.is_some() {
+                if self.next_carried == Some(self.last.seq) {
+                    self.next_carried = Some(self.last.seq + 1);
+                } else if event.arrived_at_ms.is_some() {
                     self.last_repeated_signal = Some(self.last);
                 }
                 self.signals.insert(self.last.seq, signal);

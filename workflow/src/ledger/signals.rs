@@ -24,10 +24,9 @@ fn taken_item(seq: Seq, name: &str, receiver: &Key, since: Moment) -> Item {
 }
 
 /// A step's key follows its place in the run, and that can depend on the time of a signal, which a restore has lost.
-/// Only the code knows whether it does.
 pub(super) fn repeated_item(since: Moment) -> Item {
-    let message = "Signals were repeated after a restore. If their time decides what the code does, their steps may \
-                   have new idempotency keys, or those of other work";
+    let message = "Signals may repeat those that a restore or recovery has lost. If their time decides where they \
+                   are handled, their steps may have new idempotency keys, or those of other work";
     Item::new(ItemKind::RepeatedSignal, &Key::root(), since, message.to_owned())
 }
 

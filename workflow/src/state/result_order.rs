@@ -183,11 +183,14 @@ impl RunState {
 
     /// Applies an event, after it was applied to the units.
     pub(super) fn evolve_result_order(&mut self, recorded: &Recorded) {
+        let may_be_carried = self.head.run > 1 && self.head.started_at_ms.is_none();
         match &recorded.event {
             Event::StepScheduled(event) if event.orders_results == Some(true) => {
                 self.tables.arrivals.insert(ORDERED_SINCE.into(), recorded.seq);
             }
-            Event::SignalReceived(event) if event.arrived_at_ms.is_some() || self.tables.orders_results() => {
+            Event::SignalReceived(event)
+                if may_be_carried && event.arrived_at_ms.is_some() || self.tables.orders_results() =>
+            {
                 let at_ms = event.arrived_at_ms.unwrap_or(recorded.timestamp_ms);
                 self.tables.arrivals.entry(&arrival_key(at_ms), || recorded.seq);
             }

@@ -64,7 +64,7 @@ export const REMEDIES: Record<string, Remedy | undefined> = {
   },
   repeated_signal: {
     advice:
-      "Signals were repeated after a restore, and their steps may have other keys. Compare the effects with their receivers, then settle it.",
+      "Signals may repeat lost ones, and their steps may have other keys. Compare the effects with their receivers, then settle it.",
     others: [],
   },
   cancelled_rerun: {

@@ -104,7 +104,8 @@ fn signal_that_is_repeated_after_a_restore_is_listed_and_wins_against_an_overdue
         // The cut of a shard can be a little later than the restore point.
         run.after_ms(1).signal("close", "1");
         run.request(&[("r@1", RACE), ("r@1.vote@1", VOTE), ("r@1.end@1", SLEEP)]);
-        run.run.set_restore_point(is_restored.then_some(restore_point_ms));
+        run.run.set_keeps_ledger(true);
+        run.run.set_repeat_time(is_restored.then_some(restore_point_ms));
         assert_eq!(run.after_ms(60_000).signal("go", "2").result_of("main.r@1"), expected);
         let ledger = LedgerFold::of(&run.history).finish(&[], None, &|_| false);
         assert_eq!(ledger.open_items().any(|item| item.name() == "repeated_signal"), is_restored);
