@@ -18,9 +18,9 @@ mod default_failure;
 pub(crate) mod dispatch_order;
 mod extensions;
 pub(crate) mod extras;
+pub(crate) mod fixed_keys;
 pub(crate) mod function;
 pub(crate) mod progress;
-pub(crate) mod signal_timing;
 
 /// A registered workflow document, immutable.
 #[derive(Debug)]

@@ -121,25 +121,26 @@ fn execution_that_a_step_starts_again_after_a_restore_keeps_its_keys() {
 }
 
 /// Workflows with the signal `go`, by name.
-const LISTENERS: [(&str, &str); 9] = [
+const LISTENERS: [(&str, &str); 10] = [
     ("account", FUNCTION),
     ("stable", "stable_keys: true, steps: [{id: a, await: {signal: go, timeout: 1h}, repeat: {until: 'false'}}]"),
     ("parent", "steps: [{id: a, workflow: {name: account, version: 1.0.0}}]"),
     ("sender", "steps: [{id: a, signal: {name: go, execution: forwarded}}]"),
-    ("timed_loop", "steps: [{id: a, steps: [{id: b, await: {signal: go}}], deadline: 1h, for: {each: '[1, 2]'}}]"),
+    ("loop", "steps: [{id: a, steps: [{id: b, await: {signal: go}}], for: {each: '[1, 2]'}}]"),
     (
-        "timed_runs",
-        "steps: [{id: a, await: {signal: go, timeout: 1h}}, {id: b, after: [a], continue_as_new: {input: {}}}]",
+        "runs",
+        "steps: [{id: a, await: {signal: go}}, {id: b, sleep: 1h}, {id: c, after: [b], continue_as_new: {input: {}}}]",
     ),
-    ("plain_loop", "steps: [{id: a, await: {signal: go}, repeat: {until: 'false'}}]"),
+    ("handler", "steps: [{id: a, sleep: 1h}], handlers: {event: {go: [{id: b, compute: '1'}]}}"),
+    ("keyed", "steps: [{id: a, await: {signal: go, key: k}}]"),
     ("one_wait", "steps: [{id: a, await: {signal: go, timeout: 1h}}]"),
     ("nap", "steps: [{id: a, sleep: 1ms}]"),
 ];
 const FUNCTION: &str = "functions: {f: {version: 1.0.0, uses: {signals: [go]}}}, steps: [{id: main, function: f}]";
 
 #[test]
-fn signal_after_a_resume_or_a_recovery_is_listed_if_its_time_can_change_old_keys() {
-    const DOCUMENTS: [&str; 4] = ["timed_loop", "timed_runs", "plain_loop", "one_wait"];
+fn signal_after_a_resume_or_a_recovery_is_listed_if_it_can_change_old_keys() {
+    const DOCUMENTS: [&str; 4] = ["loop", "runs", "handler", "one_wait"];
     for is_restored in [true, false] {
         let mut node = new_node();
         for (name, body) in LISTENERS {
@@ -147,6 +148,7 @@ fn signal_after_a_resume_or_a_recovery_is_listed_if_its_time_can_change_old_keys
         }
         ["direct", "forwarded", "quiet"].into_iter().for_each(|id| start(&node, "account", id, &json!({})));
         DOCUMENTS.into_iter().for_each(|name| start(&node, name, name, &json!({})));
+        start(&node, "keyed", "keyed", &json!({}));
         if is_restored {
             back_up_and_restore(&mut node);
             node.cli("cluster resume --yes").unwrap();
@@ -164,9 +166,10 @@ fn signal_after_a_resume_or_a_recovery_is_listed_if_its_time_can_change_old_keys
         for id in DOCUMENTS.into_iter().chain(["direct", "account"]) {
             node.cli(&format!("signal {id} go")).unwrap();
         }
+        node.cli("signal keyed go --key k").unwrap();
         node.cli("signal stable go --start-workflow stable").unwrap();
         node.cli("signal fresh go --start-workflow account").unwrap();
-        let expected = ["direct", "forwarded", "parent.a", "stable", "timed_loop", "timed_runs"];
+        let expected = ["direct", "forwarded", "handler", "keyed", "loop", "parent.a", "runs", "stable"];
         let listed = eventually("the problems", || {
             let listed = get(&node, "executions?problem=repeated_signal")["executions"].take();
             let mut ids = Vec::from_iter(listed.as_array()?.iter().map(|it| it["execution_id"].clone()));

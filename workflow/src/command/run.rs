@@ -11,7 +11,7 @@ use crate::decide::facts::Facts;
 use crate::decide::work_queue::WorkQueue;
 use crate::decide::{DecisionCost, Limits};
 use crate::definition::extras::LoadedDefinition;
-use crate::definition::signal_timing::can_affect_keys;
+use crate::definition::fixed_keys::has_fixed_keys;
 use crate::event::Seq;
 use crate::event::working::Recorded;
 use crate::ledger::Note;
@@ -162,9 +162,9 @@ impl Run {
         self.repeat_time_ms = at_ms;
     }
 
-    /// The time from which a new signal counts, if it may be a repeat whose steps get other keys.
+    /// The time from which a new signal counts, if it may be a repeat whose steps can get other keys.
     pub(super) fn repeat_arrival_ms(&self, signal: &str) -> Option<u64> {
-        let at_ms = self.repeat_time_ms.filter(|_| self.keeps_ledger && can_affect_keys(&self.definition, signal))?;
+        let at_ms = self.repeat_time_ms.filter(|_| self.keeps_ledger && !has_fixed_keys(&self.definition, signal))?;
         Some(self.state.tables.not_before_last_arrival(at_ms))
     }
 

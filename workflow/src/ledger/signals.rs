@@ -25,8 +25,8 @@ fn taken_item(seq: Seq, name: &str, receiver: &Key, since: Moment) -> Item {
 
 /// A step's key follows its place in the run, and that can depend on the time of a signal, which a restore has lost.
 pub(super) fn repeated_item(since: Moment) -> Item {
-    let message = "Signals may repeat those that a restore or recovery has lost. If their time decides where they \
-                   are handled, their steps may have new idempotency keys, or those of other work";
+    let message = "Signals may repeat those that a restore or recovery has lost. Their steps may have new \
+                   idempotency keys, or those of other work";
     Item::new(ItemKind::RepeatedSignal, &Key::root(), since, message.to_owned())
 }
 
