@@ -1,9 +1,10 @@
 //! The bank. It deduplicates by idempotency key, and survives a restore.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::execution::is_within;
 use super::features::Feature;
+use super::listener::Booking;
 
 /// A request to the bank, with the dispatch that made it.
 #[derive(Debug, Clone, Default)]
@@ -35,6 +36,7 @@ pub(crate) struct Bank {
     pub(super) request_counts: BTreeMap<[String; 3], u32>,
     /// The features that only workers see, each with its order.
     pub(super) features: Vec<(String, Feature)>,
+    pub(super) bookings: BTreeSet<Booking>,
     pub(crate) is_after_restore: bool,
 }
 

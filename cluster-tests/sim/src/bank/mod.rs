@@ -13,6 +13,7 @@
 //! - `ledger`: the bank, and `worker`: the workers that call it;
 //! - `function`: the durable functions that make the payments of a [`function_plan`];
 //! - `shop`: the clients of one document, and `operator`: its operator;
+//! - `listener`: workflows whose keys depend on the time of a signal, and the invariant I61;
 //! - `execution`: executions as the API shows them;
 //! - `audit`: the invariants I50–I54 and I56–I59;
 //! - [`features`]: the pairs of features that met in an order.
@@ -31,6 +32,7 @@ mod execution;
 pub mod features;
 mod function;
 pub(crate) mod ledger;
+pub(crate) mod listener;
 mod operator;
 pub(crate) mod shop;
 pub(crate) mod worker;

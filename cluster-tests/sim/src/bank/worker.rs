@@ -19,6 +19,7 @@ use super::document::VERSIONS;
 use super::execution::text;
 use super::features::Feature;
 use super::ledger::{Bank, Call};
+use super::listener::Booking;
 use super::{function, has_functions, pick, shop};
 use crate::Plan;
 use crate::environment::dial;
@@ -120,6 +121,9 @@ pub(super) fn perform(shared: &Arc<Shared>, bank: &mut Bank, job: &Job) -> Behav
         _ => WORK,
     };
     tracing::info!(target: "bank", task = job.task_name, key = job.idempotency_key, ?call);
+    if let Some((listener, invoice)) = job.input["listener"].as_str().zip(job.input["invoice"].as_u64()) {
+        bank.bookings.insert(Booking { listener: listener.to_owned(), invoice, key: job.idempotency_key.clone() });
+    }
     match (job.input["key"].as_str(), job.input["child"].as_str()) {
         (Some(key), _) => bank.refund(key, call),
         (_, Some(child)) => bank.refund_child(child, &call),

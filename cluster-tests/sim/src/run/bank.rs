@@ -22,6 +22,7 @@ use super::{ENDS_WITHIN, Findings, Phase, RunState, digest, feed};
 use crate::Plan;
 use crate::backup::restore;
 use crate::bank::audit::Audit;
+use crate::bank::listener::Listener;
 use crate::bank::shop::Shop;
 use crate::bank::{features, worker};
 use crate::environment::BEGAN_MS;
@@ -35,6 +36,7 @@ const REPEAT_MARGIN_MS: u64 = 500;
 #[derive(Debug)]
 pub(super) struct Market {
     shops: Vec<Shop>,
+    listeners: Vec<Listener>,
     /// The wall-clock time at which the fault phase began.
     began_ms: u64,
 }
@@ -45,16 +47,19 @@ pub(super) async fn judge(state: Arc<RunState>, plan: Plan) -> turmoil::Result {
     let numbers = plan.bank.iter().flat_map(|bank| &bank.shops);
     let mut shops: Vec<_> = numbers.map(|number| Shop::new(&plan, *number, &state.shared, &state.bank)).collect();
     join_all(shops.iter_mut().map(Shop::prepare)).await;
+    let mut listeners = Listener::all(&plan);
+    join_all(listeners.iter_mut().map(|listener| listener.prepare(&state.shared))).await;
     if plan.backups.is_some() {
         restore::wait_for_last_point(&state.store).await.map_or(Ok(()), Err)?;
     }
-    let mut market = Market { shops, began_ms: BEGAN_MS + turmoil::elapsed().as_millis() as u64 };
+    let mut market = Market { shops, listeners, began_ms: BEGAN_MS + turmoil::elapsed().as_millis() as u64 };
     state.phase.send_replace(Phase::Ready);
     let feed = plan.backups.is_none().then(|| feed::FeedReader::start(&state.shared, &plan)).flatten();
     let scripts = join_all(market.shops.iter_mut().map(Shop::run));
     let findings = if plan.backups.is_some() {
         let fault_phase = Duration::from_millis(plan.trouble_ms);
-        let _ = tokio::join!(timeout(fault_phase, scripts), sleep(fault_phase));
+        let invoices = join_all(market.listeners.iter_mut().map(|listener| listener.run(&state.shared)));
+        let _ = tokio::join!(timeout(fault_phase, scripts), timeout(fault_phase, invoices), sleep(fault_phase));
         Findings { faults: state.shared.surprises(), market: Some(market), ..Findings::default() }
     } else {
         let healing = async {
@@ -90,6 +95,7 @@ impl Market {
             let (state, plan) = owned;
             restore::check_consistency(&engine).await?;
             join_all(self.shops.iter_mut().map(|shop| shop.repeat_requests(&shared, lost_at_ms, since_ms))).await;
+            join_all(self.listeners.iter_mut().map(|listener| listener.repeat_requests(&shared))).await;
             let _workers = worker::start(&shared, &state.bank, &plan);
             let extends = SmallRng::seed_from_u64(!plan.seed).random_ratio(1, 2);
             let resume = Request::post("resume", "", "/v1/cluster/resume", json!({"extend_timeouts": extends}));
@@ -97,8 +103,11 @@ impl Market {
             if response.body["was_paused"] != true {
                 return Err(format!("a restored node was not resumed: {response:?}").into());
             }
-            join_all(self.shops.iter_mut().map(Shop::run)).await;
+            let listeners = join_all(self.listeners.iter_mut().map(|listener| listener.finish(&shared, &state.bank)));
+            let (conflicts, _) = tokio::join!(listeners, join_all(self.shops.iter_mut().map(Shop::run)));
             let mut findings = self.finish(&state, &shared, &plan).await;
+            let conflicts = conflicts.into_iter().map(u64::from).sum();
+            findings.coverage.payments.insert("listeners with changed keys".to_owned(), conflicts);
             findings.faults.extend(restore::check_consistency(&engine).await.err().map(|error| error.to_string()));
             findings.coverage.restores = 1;
             Ok(findings)
