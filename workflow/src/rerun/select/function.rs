@@ -12,7 +12,15 @@ use crate::state::Status;
 impl<'a> Selection<'a> {
     pub(super) fn visit_function(&mut self, function: &Node<'a>) -> Result<(), String> {
         let last_added = self.last_added(function);
-        self.visit_scope(function, self.horizon(function, last_added), last_added)
+        // A scope that failed after the horizon runs again, and its compensated steps can move the horizon further.
+        let mut horizon = Seq::MAX;
+        loop {
+            let earlier = self.horizon(function, horizon.min(last_added));
+            if earlier >= horizon {
+                return self.visit_scope(function, horizon, last_added);
+            }
+            horizon = earlier;
+        }
     }
 
     /// An added step is kept only for an effect that remains, so that a worker notices if new code has moved it.
@@ -37,9 +45,10 @@ impl<'a> Selection<'a> {
         self.children(scope).iter().map(newest).max().unwrap_or(0)
     }
 
-    fn horizon(&self, scope: &Node<'a>, last_added: Seq) -> Seq {
-        let dropped = self.children(scope).into_iter().filter(|child| !self.has_lasting_result(child, last_added));
-        let results = dropped.map(|child| child.unit.done.unwrap_or(Seq::MAX).min(self.horizon(&child, last_added)));
+    fn horizon(&self, scope: &Node<'a>, handled_before: Seq) -> Seq {
+        let dropped = self.children(scope).into_iter().filter(|child| !self.has_lasting_result(child, handled_before));
+        let results =
+            dropped.map(|child| child.unit.done.unwrap_or(Seq::MAX).min(self.horizon(&child, handled_before)));
         results.min().unwrap_or(Seq::MAX)
     }
 

@@ -82,6 +82,16 @@ fn rerun_repeats_compensated_steps_but_no_other_effect_unasked() {
 }
 
 #[test]
+fn rerun_keeps_nothing_after_the_compensated_step_of_a_scope_that_it_resumes() {
+    let mut origin = activated();
+    origin.call("main.a@1", TASK).add("main.z@1", TASK).add("main.s@1", r#"{"kind":"scope"}"#);
+    origin.call("main.s@1.pay@1", PAY).add("main.s@1.ship@1", TASK).fail("main.s@1.ship@1", "NO");
+    origin.succeed("main.z@1", "1").update(FunctionEntry::Fail("main.s@1".into(), failure()));
+    origin.succeed("compensate:main.s@1.pay@1", "1").call("main.last@1", TASK).returns("main", "1");
+    assert_eq!(origin.rerun(MAIN, "z").unwrap().journal(), ["main.a@1", "main.s@1 (open)"]);
+}
+
+#[test]
 fn tombstone_renews_the_random_values_of_a_function_only_if_none_of_its_work_stands() {
     for has_mailed in [false, true] {
         let mut run = activated();
