@@ -9,6 +9,7 @@
 //!                  format-6.json     from 0.10.0 on, the same for cluster format 6
 //!                  histories/        <execution>.<run>.jsonl and their documents, which orbit-workflow replays
 //!                  openapi.json.gz   from 0.8.0 on, the OpenAPI document, which later ones may only extend
+//!                  recovered-store/  from 0.10.0 on, the data directory of a node after a quorum recovery
 //!                  states/           the responses to `show` for finished executions
 //!                  store/            the data directory of a stopped node
 //! ```
@@ -282,6 +283,7 @@ async fn finish_format_6(node: &Node, version: &Path) {
     let record: format_6::Record = serde_json::from_slice(&record).unwrap();
     format_6::finish(node, &record).await;
     record.changes.check(&version.join("store"));
+    format_6::recovery::finish(version);
 }
 
 async fn finish_executions(node: &Node, is_since_0_2: bool) {
@@ -335,6 +337,7 @@ pub fn copy(from: &Path, to: &Path) {
 async fn current_version_writes_usable_release_data() {
     let kept = tempfile::tempdir().unwrap();
     let target = std::env::var_os("ORBIT_COMPAT").map_or_else(|| kept.path().to_owned(), PathBuf::from);
+    format_6::recovery::write(&target);
     let node = open(tempfile::tempdir().unwrap()).await;
     let expired_cursor = format_6::prepare(&node).await;
     let dir = stop(node).await;

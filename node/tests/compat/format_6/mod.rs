@@ -6,16 +6,18 @@
 //! - `functions`: labels, held and revocable results, and returned and carried signals;
 //! - `failures`: expected failures, relative schema references and the counts of the charts;
 //! - `batches`: batches with the new options;
-//! - `changes`: the change feed.
+//! - `changes`: the change feed;
+//! - `recovery`: the time of a quorum recovery, and repeated signals.
 //!
-//! No setting extends the 400 days of a tombstone or the 30 days of a chart. So `finish` checks their effect only
-//! while the store is young enough. `admin check` decodes their rows at any age.
+//! No setting extends the 400 days of a tombstone, the 30 days of a chart or the day after a recovery. So `finish`
+//! checks their effect only while the store is young enough. `admin check` decodes their rows at any age.
 
 mod batches;
 mod changes;
 mod failures;
 mod functions;
 mod ledger;
+pub mod recovery;
 mod retention;
 mod runs;
 
@@ -82,7 +84,7 @@ pub async fn write(node: &Node, expired_cursor: Value) -> Record {
     Record { ledger, retention, functions, failures, batches, changes, responses }
 }
 
-/// Checks and continues all data but the change feed.
+/// Checks and continues all data but the change feed and the recovered store.
 pub async fn finish(node: &Node, record: &Record) {
     for (path, then) in &record.responses {
         let now = get(node, path).await;
