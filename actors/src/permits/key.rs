@@ -280,14 +280,22 @@ impl<'a> OpenKey<'a> {
 
     /// The new waiters that did not fit into `capacity` when they were created. Each of them then frees one place.
     ///
-    /// `demand` includes all decided waiters. One that only queues, such as a redrive, displaces no older execution.
+    /// `demand` includes all decided waiters. One that only queues, such as a redrive, displaces no older execution,
+    /// even once it holds a permit.
     fn beyond<'p>(&self, capacity: u64, demand: u64, new: &'p [Bytes]) -> Result<Vec<&'p Bytes>> {
         if new.is_empty() || demand <= capacity {
             return Ok(Vec::new());
         }
-        let has_others = self.state.arrivals > 0 && self.queued() > new.len() as u64;
-        let waiters = if has_others { self.first(Role::Waiter, new.len() as u64 + VICTIMS_MAX)? } else { Vec::new() };
-        let only_queued = waiters.iter().filter(|row| row.arrival == 0 && !row.is_cancelled);
+        let mut others = Vec::new();
+        if self.state.arrivals > 0 && self.queued() > new.len() as u64 {
+            others = self.first(Role::Waiter, new.len() as u64 + VICTIMS_MAX)?;
+        }
+        // A request that arrives after its place in the order was passed may find later ones among the holders.
+        let ordered_until_ms = self.stored.as_ref().map_or(0, |stored| stored.ordered_until_ms);
+        if self.state.arrivals > 0 && permits::since_ms(&new[0]) < ordered_until_ms {
+            others.extend(self.first(Role::Holder, VICTIMS_MAX)?);
+        }
+        let only_queued = others.iter().filter(|row| row.arrival == 0 && !row.is_cancelled);
         let queued_at_ms: Vec<_> = only_queued.map(since_ms).collect();
         let mut excess = Vec::new();
         for (position, newer) in new.iter().zip((0..new.len()).rev()) {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use orbit_actors::api::Redrive;
+use orbit_actors::internal::StartTime;
 use orbit_wire::api::{LimitSettings, SetLimitRequest};
 use tokio::time::sleep;
 
@@ -116,6 +117,32 @@ async fn a_redrive_displaces_no_execution_that_was_created_before_it() {
             assert_eq!(statuses, ["RUNNING", "PAUSED"], "key {key} under {when_full}");
             assert!(has_started(node, &format!("new-{key}")).await);
         }
+        cluster.end().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_redrive_that_has_its_permit_displaces_no_execution_that_it_has_overtaken() {
+    for when_full in ["skip", "cancel_running"] {
+        let cluster = limited_cluster(when_full, 5).await;
+        let node = cluster.node(3);
+        deploy(node, &WAITS.replace("1.0.0", "2.0.0, timeout: 1m")).await;
+        begin(node, start("sync", "old", r#"{"key": 1}"#)).await;
+        sleep(Duration::from_secs(61)).await;
+        assert_eq!(end(node, "old").await, "TIMED_OUT");
+        node.start_delayed(start("sync", "new", r#"{"key": 1}"#), StartTime::After(10_000)).await.unwrap();
+        node.pause("new").await.unwrap();
+        sleep(Duration::from_secs(11)).await;
+        node.redrive(Redrive { execution_id: "old".into(), steps: None, action: None, output: None }).await.unwrap();
+        let status = async |id| node.show(id, None).await.unwrap().summary.status;
+        eventually("the redrive's permit", async || (status("old").await == "RUNNING").then_some(())).await;
+
+        node.resume("new").await.unwrap();
+        sleep(Duration::from_secs(10)).await;
+        assert_eq!([status("old").await, status("new").await], ["RUNNING"; 2], "under {when_full}");
+        assert!(!has_started(node, "new").await);
+        node.cancel("old", "", false).await.unwrap();
+        eventually("the start", async || has_started(node, "new").await.then_some(())).await;
         cluster.end().await;
     }
 }
