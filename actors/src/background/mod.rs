@@ -48,7 +48,7 @@ pub(crate) mod trace_exporter;
 /// Starts the loops of a replica. They run until they are aborted.
 pub(crate) fn spawn_for_replica(router: &Arc<Router>, shard: &Arc<Shard>, settings: &Settings) -> Vec<JoinHandle<()>> {
     let mut tasks = vec![
-        spawn_boxed(retention::run(Arc::clone(shard))),
+        spawn_boxed(retention::run(Arc::clone(router), Arc::clone(shard))),
         spawn_boxed(outbox_sender::run(Arc::clone(router), Arc::clone(shard))),
         spawn_boxed(batch_runner::run(Arc::clone(router), Arc::clone(shard), settings.batch_rate)),
         spawn_boxed(scheduler::run(Arc::clone(router), Arc::clone(shard))),

@@ -24,6 +24,7 @@ use crate::error::Code;
 use crate::error::Result;
 use crate::execution::{Input, Response};
 use crate::failure::{of_proposal, of_storage};
+use crate::routing::Router;
 use crate::shard::Shard;
 use crate::storage::expiry::{self, Subject};
 use crate::storage::ledger;
@@ -48,7 +49,7 @@ const RESCAN_INTERVAL: Duration = Duration::from_secs(600);
 /// Margin for expiry rows that are committed after their due time. A row that is later than this is found only by the
 /// next full scan.
 const COMMIT_LAG_MS: u64 = 5_000;
-/// Maximum time until a run that is kept for its open items is examined again.
+/// Maximum time until a run that is kept for its open items or for a redrive is examined again.
 const RECHECK_MS: u64 = 3_600_000;
 /// The same for a retained execution.
 const RETAINED_RECHECK_MS: u64 = 86_400_000;
@@ -56,13 +57,13 @@ const RETAINED_RECHECK_MS: u64 = 86_400_000;
 const BACKFILL_CHUNK_SIZE: usize = 100;
 
 /// Deletes expired data whenever this node leads the shard. The engine aborts this task at shutdown.
-pub(super) async fn run(shard: Arc<Shard>) {
+pub(super) async fn run(router: Arc<Router>, shard: Arc<Shard>) {
     // A keyed signal must not expire while the subscription of its wait is in the outbox of a restored cluster.
     shard.context.pause.until_running().await;
-    shard.while_leader(|| retention_loop(&shard)).await;
+    shard.while_leader(|| retention_loop(&router, &shard)).await;
 }
 
-async fn retention_loop(shard: &Arc<Shard>) {
+async fn retention_loop(router: &Arc<Router>, shard: &Arc<Shard>) {
     while let Err(error) = backfill_indexes(shard).await {
         tracing::warn!(shard = shard.context.shard, %error, "failed to build the list indexes; retrying");
         tokio::time::sleep(IDLE).await;
@@ -73,7 +74,7 @@ async fn retention_loop(shard: &Arc<Shard>) {
     let (mut boost, mut lag_ms) = (1, u64::MAX);
     loop {
         let now_ms = clock::retention_time_ms(shard.context.definitions.meta(), &shard.context.group);
-        let pause = match expire_chunk(shard, &from, now_ms, boost).await {
+        let pause = match expire_chunk(router, shard, &from, now_ms, boost).await {
             Ok(Some(last)) => {
                 from = [&last[..], &[0]].concat();
                 let earlier_lag_ms = std::mem::replace(&mut lag_ms, now_ms.saturating_sub(due_ms(&last).unwrap_or(0)));
@@ -121,7 +122,13 @@ async fn sleep_until_due(due_in: Duration, commits: &Notify) {
 }
 
 /// Removes one chunk of expired data, starting at `from`. Returns the last key read if there may be more.
-async fn expire_chunk(shard: &Arc<Shard>, from: &[u8], now_ms: u64, boost: usize) -> Result<Option<Bytes>> {
+async fn expire_chunk(
+    router: &Arc<Router>,
+    shard: &Arc<Shard>,
+    from: &[u8],
+    now_ms: u64,
+    boost: usize,
+) -> Result<Option<Bytes>> {
     let group = &shard.context.group;
     let range = KeyRange { from: from.to_vec(), ..expiry::due(now_ms) };
     if range.from >= range.to {
@@ -129,7 +136,7 @@ async fn expire_chunk(shard: &Arc<Shard>, from: &[u8], now_ms: u64, boost: usize
     }
     let hints = group.read(|reader| reader.range(&range, CHUNK_SIZE * boost)).map_err(of_storage)?;
     let last = hints.last().map(|(key, _)| key.clone()).filter(|_| hints.len() == CHUNK_SIZE * boost);
-    let done = join_all(hints.chunks(boost).map(|hints| expire_together(shard, hints))).await;
+    let done = join_all(hints.chunks(boost).map(|hints| expire_together(router, shard, hints))).await;
     let mut writes = Vec::new();
     for ((key, _), removed) in hints.iter().zip(done.into_iter().flatten()) {
         match removed {
@@ -150,21 +157,27 @@ async fn expire_chunk(shard: &Arc<Shard>, from: &[u8], now_ms: u64, boost: usize
 }
 
 /// Processes hints concurrently, as one operation of the background budget.
-async fn expire_together(shard: &Arc<Shard>, hints: &[(Bytes, Bytes)]) -> Vec<Result<Vec<Write>>> {
+async fn expire_together(
+    router: &Arc<Router>,
+    shard: &Arc<Shard>,
+    hints: &[(Bytes, Bytes)],
+) -> Vec<Result<Vec<Write>>> {
     let _share = shard.context.budgets.background.acquire(1).await;
-    join_all(hints.iter().map(|(key, value)| expire(shard, key, value))).await
+    join_all(hints.iter().map(|(key, value)| expire(router, shard, key, value))).await
 }
 
 /// Removes the data that an expiry hint refers to, unless the hint is stale. Returns the writes to commit together with
 /// the hint's deletion.
-async fn expire(shard: &Arc<Shard>, key: &Bytes, value: &Bytes) -> Result<Vec<Write>> {
+async fn expire(router: &Arc<Router>, shard: &Arc<Shard>, key: &Bytes, value: &Bytes) -> Result<Vec<Write>> {
     let subject = expiry::subject(key).ok_or_else(|| of_storage("an expiry key is corrupt"))?;
     let ExpiryRow { of_ms } = table::decode("expiry index", value).map_err(of_storage)?;
     match subject {
         Subject::Run { ref id, .. } if let Some(again_ms) = next_check_of_retained(shard, id) => {
             Ok(vec![expiry::hint(again_ms, &subject, of_ms)])
         }
-        Subject::Run { ref id, run } if waits_for_items(shard, id, run).await? => {
+        Subject::Run { ref id, run }
+            if waits_for_items(shard, id, run).await? || router.awaiting_ancestor(id).await?.is_some() =>
+        {
             let again_ms = shard.context.group.now_ms().saturating_add(shard.context.retention_ms.min(RECHECK_MS));
             Ok(vec![expiry::hint(again_ms, &subject, of_ms)])
         }

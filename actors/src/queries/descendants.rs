@@ -48,6 +48,7 @@ impl Router {
     /// Deletes the descendants of a finished execution, deepest first, so that a retry finds the rest. Deletes nothing
     /// unless all have finished, and belong to workflows that match one of `patterns`.
     pub(crate) async fn delete_descendants(self: &Arc<Self>, id: &str, patterns: &[String]) -> Result<()> {
+        self.refuse_awaited_child(id).await?;
         let mut candidates = self.all_candidates(id).await?;
         // Shards are read at different times, so a concurrent deletion can make a child look like an orphan.
         if orphans(id, &candidates).next().is_some() {

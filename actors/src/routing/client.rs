@@ -40,8 +40,11 @@ impl ShardClient {
 
     /// Sends a request to an execution on the shard's leader.
     pub(crate) async fn request(&self, id: &str, request: Request) -> Result<Response> {
-        let until = Instant::now() + self.router.peers.leader_timeout();
         let is_deletion = matches!(request, Request::Remove);
+        if is_deletion {
+            Box::pin(self.router.refuse_awaited_child(id)).await?;
+        }
+        let until = Instant::now() + self.router.peers.leader_timeout();
         // Box the future: it takes several kilobytes, which every layer of the gateway would otherwise copy.
         let result = Box::pin(forward_to_leader(&ExecutionRoute { shard: self, id }, id, request, until)).await;
         if is_deletion {

@@ -9,6 +9,7 @@
 //! - `forward`: finds the leader and retries; `leader`: handles a request there; `wire`: its protobuf form
 //! - `results`, `starts`: send task results and starts to the leader, together with free worker slots
 //! - `function`: sends the updates of durable functions; `deletion_audit`: reports indirect deletions
+//! - `awaited_child`: keeps the children that a waiting redrive will continue
 //! - `epoch`, `schedules`, `watermarks`, `webhooks`: the rows that are written without an execution actor
 
 use std::sync::Arc;
@@ -29,6 +30,7 @@ use crate::settings::{Settings, millis};
 use crate::telemetry::Telemetry;
 use refresh::SharedRefresh;
 
+mod awaited_child;
 mod client;
 pub(crate) mod deletion_audit;
 mod epoch;

@@ -15,6 +15,7 @@ mod state;
 pub(super) use state::WireState;
 
 pub(crate) fn register(reads: &mut ReadRegistry) {
+    super::awaited_child::register(reads);
     lookups::register(reads);
     state::register(reads);
 }

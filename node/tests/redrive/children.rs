@@ -102,6 +102,68 @@ fn deleted_child_starts_again_with_a_warning() {
     shop.verify();
 }
 
+/// An order `o` whose grandchild is retained, has charged, and has then failed to send mail. Its redrive waits for the
+/// limit `hold`.
+fn waiting_redrive(settings: &str, options_of_pay: &str) -> Shop {
+    let pay = document("pay", &format!("{options_of_pay}\n{CHARGE_AND_MAIL}"));
+    let parents = [parent("bill", "pay", ""), parent("order", "bill", "")].map(|it| it + "retention: 1d");
+    let shop = Shop::on(NodeProcess::dev(settings), &[&pay, &parents[0], &parents[1]]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.post("executions/o.bill.pay/retain", json!({"for_ms": 86_400_000}));
+    shop.fail("mail");
+    shop.ends("o", "FAILED");
+    shop.run("limit set hold --workflow order --concurrency 0");
+    let redriven = shop.post("executions/o/redrive", json!({}));
+    assert_eq!((&redriven["status"], &redriven["repeats"]), (&json!("PAUSED"), &Value::Null), "{redriven}");
+    shop.run("retain o.bill.pay --release");
+    shop
+}
+
+fn continue_with_mail(shop: &Shop) {
+    shop.run("limit set hold --workflow order --concurrency 1");
+    assert_eq!(shop.succeed("mail")["execution_id"], "o.bill.pay");
+    shop.ends("o", "COMPLETED");
+}
+
+fn wait_for_expiry(shop: &Shop, id: &str) {
+    let status = || Ask::new("GET", &format!("/v1/executions/{id}")).send(shop.node.http).status;
+    eventually("the expiry", || (status() == 404).then_some(()));
+}
+
+#[test]
+fn descendants_that_a_waiting_redrive_continues_cannot_be_deleted() {
+    let shop = waiting_redrive("", "");
+    for target in ["o.bill.pay", "o.bill", "o.bill --with-children"] {
+        assert_says(shop.node.cli(&format!("delete {target}")).unwrap_err(), "a redrive of o will continue");
+    }
+    continue_with_mail(&shop);
+    shop.run("delete o.bill --with-children");
+    shop.verify();
+}
+
+#[test]
+fn cancel_of_a_waiting_redrive_frees_its_descendants() {
+    let shop = waiting_redrive("", "");
+    shop.run("cancel o --force");
+    shop.ends("o", "CANCELLED");
+    eventually("the deletion", || shop.node.cli("delete o.bill --with-children").ok());
+    shop.verify();
+}
+
+#[test]
+fn descendant_that_a_waiting_redrive_continues_outlives_its_retention() {
+    let shop = waiting_redrive("--retention=1s", "retention: 1s");
+    // Retention examines the grandchild every second, and each of these takes longer to expire.
+    for id in ["clock-1", "clock-2", "clock-3"] {
+        shop.start("pay", id);
+        shop.fail("charge");
+        wait_for_expiry(&shop, id);
+    }
+    continue_with_mail(&shop);
+    wait_for_expiry(&shop, "o.bill.pay");
+}
+
 #[test]
 fn child_that_was_rerun_does_not_run_again() {
     let shop = failed_order();
