@@ -41,7 +41,8 @@ impl Router {
 
     pub(crate) async fn refuse_awaited_child(self: &Arc<Self>, id: &str) -> Result<()> {
         let Some(ancestor) = self.awaiting_ancestor(id).await? else { return Ok(()) };
-        let message = format!("a redrive of {ancestor} will continue {id}; let it go on, or cancel {ancestor} first");
+        let message =
+            format!("a redrive of {ancestor} will continue {id}; retry after that, or once {ancestor} has ended");
         Err(Error::new(Code::ExecutionRunning, message))
     }
 }

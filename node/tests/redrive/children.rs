@@ -143,6 +143,19 @@ fn descendants_that_a_waiting_redrive_continues_cannot_be_deleted() {
 }
 
 #[test]
+fn migration_warns_if_it_makes_a_waiting_redrive_start_a_new_child() {
+    let shop = waiting_redrive("", "");
+    let warnings = |version: &str, options: &str| {
+        shop.node.deploy(&parent("order", "bill", options).replacen("1.0.0", version, 1));
+        shop.post("executions/o/migrate", json!({"version": version}))["warnings"].take()
+    };
+    assert_eq!(warnings("2.0.0", "on_failure: suspend"), json!([]));
+    assert_says(warnings("3.0.0", "input: {new: true}"), "the finished work of its earlier child runs again");
+    shop.run("limit set hold --workflow order --concurrency 1");
+    assert_eq!(shop.succeed("charge")["execution_id"], "o.bill:a2.pay");
+}
+
+#[test]
 fn cancel_of_a_waiting_redrive_frees_its_descendants() {
     let shop = waiting_redrive("", "");
     shop.run("cancel o --force");
