@@ -3,7 +3,6 @@
 //! A recovery changes what signals record, so this data has a store of its own.
 
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use serde_json::{Value, json};
 
@@ -22,7 +21,7 @@ signals: {go: {}}
 steps: [{id: both, for: {each: '[1, 2]', concurrency: 1}, steps: [{id: wait, await: {signal: go}}]}]
 ";
 /// An hour less than the time after a recovery in which a signal opens an item.
-const REPEATS_MS: u128 = 23 * 3_600_000;
+const REPEATS_MS: u64 = 23 * 3_600_000;
 
 /// Leaves one execution with an open item, one with a settled item, and one that has had no signal.
 pub fn write(version: &Path) {
@@ -57,8 +56,8 @@ pub fn finish(version: &Path) {
     until_listed(&node, &[]);
 
     node.cli("signal quiet go").unwrap();
-    let created_at_ms = node.ok(Ask::new("GET", "/v1/executions/quiet"))["created_at_ms"].as_u64().unwrap();
-    if SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_millis() < u128::from(created_at_ms) + REPEATS_MS {
+    let quiet = node.ok(Ask::new("GET", "/v1/executions/quiet"));
+    if quiet["updated_at_ms"].as_u64().unwrap() < quiet["created_at_ms"].as_u64().unwrap() + REPEATS_MS {
         until_listed(&node, &["quiet"]);
     }
     for id in ["open", "settled", "quiet"] {
