@@ -174,21 +174,26 @@ func TestTheEndListsTheBacklogOfAConsumerThatItStops(t *testing.T) {
 }
 
 func TestAStoppedConsumerListsTheItemOfASecondListener(t *testing.T) {
-	endings(t, "Go", func(x *fixture, launch func(code) run, path string) {
-		r := launch(func(f *flow, _ int) (int, error) {
-			q := &transfers{fixture: x}
-			q.between = func(f *flow, _ int) { f.WaitUntil(func() bool { return len(q.queue) > 0 }) }
-			q.listen(f, "add", note)
-			q.listen(f, "import", other)
-			orbit.Go(f, q.consume)
-			return orbit.Wait(f, "close", proceed).Get()
+	for name, isLate := range map[string]bool{"at once": false, "after the debit": true} {
+		endings(t, name, func(x *fixture, launch func(code) run, path string) {
+			r := launch(func(f *flow, _ int) (int, error) {
+				q := &transfers{fixture: x}
+				q.between = func(f *flow, _ int) { f.WaitUntil(func() bool { return len(q.queue) > 0 }) }
+				q.listen(f, "add", note)
+				q.listen(f, "import", other)
+				orbit.Go(f, q.consume)
+				return orbit.Wait(f, "close", proceed).Get()
+			})
+			r.send("note", 1)
+			if isLate {
+				r.await("StepSucceeded", "debit")
+			}
+			r.send("other", 2)
+			r.await("StepSucceeded", "debit@2")
+			r.closeAndWant(path, "add@1", "import@1")
+			x.wantEffects("-1 +1 -2")
 		})
-		r.send("note", 1)
-		r.send("other", 2)
-		r.await("StepSucceeded", "debit@2")
-		r.closeAndWant(path, "add@1", "import@1")
-		x.wantEffects("-1 +1 -2")
-	})
+	}
 }
 
 func TestAConsumerIsIdleAfterItsApproval(t *testing.T) {

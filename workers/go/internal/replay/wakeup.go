@@ -107,7 +107,10 @@ func (co *coroutine) onBlock(at place) {
 		finished := owner.wakeups[index]
 		for _, w := range owner.wakeups[:index] {
 			for _, it := range finished.receipts {
-				w.drained[it.signal] = len(co.replay.receiptLog)
+				// If the code has taken a further item since this signal, the signal may be that item.
+				if w.passed <= it.index {
+					w.drained[it.signal] = len(co.replay.receiptLog)
+				}
 			}
 		}
 		owner.wakeups = owner.wakeups[:index:index]
