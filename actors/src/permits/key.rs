@@ -280,8 +280,8 @@ impl<'a> OpenKey<'a> {
 
     /// The new waiters that did not fit into `capacity` when they were created. Each of them then frees one place.
     ///
-    /// `demand` includes all decided waiters. One that only queues, such as a redrive, displaces no older execution,
-    /// even once it holds a permit.
+    /// `demand` includes all decided waiters. A request that always queues, such as a redrive, does not count against
+    /// a waiter that was created before it, even if that request already holds a permit.
     fn beyond<'p>(&self, capacity: u64, demand: u64, new: &'p [Bytes]) -> Result<Vec<&'p Bytes>> {
         if new.is_empty() || demand <= capacity {
             return Ok(Vec::new());

@@ -26,7 +26,8 @@ impl Router {
         if !id.contains('.') || self.formats.current() < format::LEDGER {
             return Ok(None);
         }
-        let (mut id, mut child) = (id.to_owned(), None);
+        let mut id = id.to_owned();
+        let mut child = None;
         loop {
             match self.shard(&id).read(FindRedrive { id: id.clone(), child }).await {
                 Ok(Finding::Awaits) => return Ok(Some(id)),
@@ -61,7 +62,7 @@ enum Finding {
     None,
     /// This execution is about to continue it.
     Awaits,
-    /// That depends on whether this parent continues the execution.
+    /// The parent to examine next. The child is continued only if a redrive continues this execution.
     Depends(Parent),
 }
 
@@ -77,7 +78,8 @@ impl ShardRead for FindRedrive {
 impl FindRedrive {
     fn find(&self, reader: &Reader<'_>) -> Result<Finding> {
         let run = RunSnapshot::open(reader, &self.id, None)?;
-        let (head, is_open) = (run.head(), run.head().status == RunStatus::Running);
+        let head = run.head();
+        let is_open = head.status == RunStatus::Running;
         let depends = head.parent.clone().filter(|_| !is_open).map_or(Finding::None, Finding::Depends);
         let Some((child_id, link)) = &self.child else { return Ok(depends) };
         if (head.first_created_at_ms, head.run) != (link.created_at_ms, link.run) {
