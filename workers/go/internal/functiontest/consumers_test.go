@@ -196,6 +196,28 @@ func TestAStoppedConsumerListsTheItemOfASecondListener(t *testing.T) {
 	}
 }
 
+func TestAStoppedConsumerListsAnItemThatItsListenerHasChecked(t *testing.T) {
+	endings(t, "Go", func(x *fixture, launch func(code) run, path string) {
+		r := launch(func(f *flow, _ int) (int, error) {
+			q := &transfers{fixture: x}
+			q.between = func(f *flow, _ int) { f.WaitUntil(func() bool { return len(q.queue) > 0 }) }
+			q.listen(f, "add", note)
+			on(f, "import", other, func(f *flow, n int) {
+				x.do(f, "check").Get()
+				q.queue = append(q.queue, n)
+			})
+			orbit.Go(f, q.consume)
+			return orbit.Wait(f, "close", proceed).Get()
+		})
+		r.send("note", 1)
+		r.await("StepSucceeded", "debit")
+		r.send("other", 2)
+		r.await("StepSucceeded", "debit@2")
+		r.closeAndWant(path, "add@1", "import@1")
+		x.wantEffects("-1 check +1 -2")
+	})
+}
+
 func TestAConsumerIsIdleAfterItsApproval(t *testing.T) {
 	endings(t, "Go", func(x *fixture, launch func(code) run, path string) {
 		r := launch(func(f *flow, _ int) (int, error) {

@@ -147,7 +147,7 @@ func (co *coroutine) unfinished(ending *Step) []*receipt {
 		return co.handles(it) && (it.receiver != ending.block.main || !isListener)
 	})
 	for _, w := range co.wakeups {
-		receipts = append(receipts, w.withBacklog(co.replay.receiptLog)...)
+		receipts = append(receipts, w.withBacklog(co)...)
 	}
 	// What the ending code has started for its own signal is a background loop, unless it dispatches signals.
 	return filter(receipts, func(it *receipt) bool {

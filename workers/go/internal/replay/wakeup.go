@@ -186,16 +186,17 @@ func (co *coroutine) takeOn(at place, receipts []*receipt) {
 }
 
 // withBacklog returns the signals of a wakeup, and the later ones that may be in the same queue. Those of another
-// listener count only if the code has taken a further item since, and that listener has begun no effect for them.
-func (w *wakeup) withBacklog(log []*receipt) []*receipt {
+// listener count only if the consumer has taken a further item since. That listener's own effects prove nothing,
+// because it may check or confirm an item that it queues.
+func (w *wakeup) withBacklog(co *coroutine) []*receipt {
 	all := slices.Clone(w.receipts)
 	first := slices.MinFunc(all, func(a, b *receipt) int { return a.index - b.index })
-	for _, later := range log[first.index:] {
+	for _, later := range co.replay.receiptLog[first.index:] {
 		isOfSameListener := slices.ContainsFunc(w.receipts, func(it *receipt) bool {
 			return it.signal == later.signal || it.receiver == later.receiver && it.isInBackground()
 		})
 		mayBeTaken := later.index < w.passed && later.index >= w.drained[later.signal] &&
-			later.isInBackground() && !later.hasEffect
+			later.isInBackground() && later.receiver != co
 		if isOfSameListener || mayBeTaken {
 			all = append(all, later)
 		}
