@@ -22,7 +22,8 @@ from .losers import loser_around
 from .names import blocks_around, is_internal, name_path
 from .step import Request, step_of
 from .task import Task, current_task
-from .unfinished import is_at_queue, place_of, unfinished_waits
+from .unfinished import unfinished_waits
+from .wakeups import Wakeup, is_at_queue, place_of, queue_of
 
 if TYPE_CHECKING:
     from .replay import Replay
@@ -55,6 +56,8 @@ class Handling:
     signals: set[str]
     # The earlier signals of its listener that were still being handled when this one arrived.
     earlier: list[Handling] = field(default_factory=list)
+    # The handling of the next signal, whichever code has received it.
+    later: Handling | None = field(default=None, repr=False)
     # True once its listener has waited again for this signal, or for an earlier one.
     is_over: bool = False
     # The body of a scope, if it has awaited a task that has only fetched the signal.
@@ -118,6 +121,9 @@ class Listeners:
         # The handling of the newest result, and whether that result is its signal.
         self._delivered: Handling | None = None
         self._is_signal = False
+        # The task that has requested the newest result.
+        self._requester: Task | None = None
+        self._newest: Handling | None = None
         # The number of signals that background code has received, by the name path of the wait.
         self._received: Counter[str] = Counter()
         self._endings: dict[Scope, Ending] = {}
@@ -161,6 +167,8 @@ class Listeners:
             self._note_wait(request.key, request.spec)
         elif request.handling:
             request.handling.add(request)
+            for wakeup in (it.wakeup for it in request.lineage() if it.wakeup):
+                wakeup.active_turn = self._replay.turn
             if request.kind == "value" and self._is_in_handler(request.handling, request.task):
                 request.spec["excerpt"] = HANDLER
 
@@ -172,6 +180,7 @@ class Listeners:
 
     def note_delivery(self, request: Request, result: pb.FunctionStep) -> None:
         self._delivered, self._is_signal = request.handling, False
+        self._requester = request.task
         taken = self._taken.pop(request.key, {}).values()
         if result.HasField("error_code") or request.kind == "iteration":
             return
@@ -209,6 +218,9 @@ class Listeners:
         new = Handling(wait, request.scope, request.task, self._replay.turn + 1, previous, keys, signals)
         if previous and not previous.is_over and previous.is_owned_by(request.task):
             new.earlier = previous.round
+        if self._newest:
+            self._newest.later = new
+        self._newest = new
         return new
 
     def _note_resume(self, task: Task) -> None:
@@ -217,7 +229,10 @@ class Listeners:
         own, new = task.handling, self._delivered
         if task.awaits_lock:
             task.awaits_lock, task.lock_turn = False, self._replay.turn
-        if new is None or new is own or (task.lock_turn == self._replay.turn and not self._is_signal):
+        if new is None or (task.lock_turn == self._replay.turn and not self._is_signal):
+            return
+        self._note_wakeup(task, new)
+        if new is own:
             return
         is_owner = own is not None and own.is_owned_by(task)
         if own is None or (self._is_signal and not is_owner) or new.follows(own, in_listener=is_owner):
@@ -236,6 +251,18 @@ class Listeners:
             task.woken_at = task.woken_at if has_item else place
         elif self._is_signal:
             own.renew()
+
+    def _note_wakeup(self, task: Task, handling: Handling) -> None:
+        """Begins a wakeup if the code of a signal resumes a consumer that has no unfinished item."""
+        requester, wakeup = self._requester, task.wakeup
+        is_own_result = requester and (requester is task or (requester.has_finished and task in requester.lineage()))
+        is_handler = not wakeup and task.handling and task.handling.is_owned_by(task)
+        if is_own_result or is_handler or task.created_turn == self._replay.turn:
+            return
+        if not wakeup or wakeup.is_idle(task) or not wakeup.is_in_loop(task):
+            task.wakeup = Wakeup(handling, place_of(task), queue_of(task))
+        else:
+            wakeup.active_turn = self._replay.turn
 
     @property
     def _current(self) -> Handling | None:

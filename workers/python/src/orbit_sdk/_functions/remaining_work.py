@@ -46,6 +46,19 @@ def _rest(code: CodeType, offset: int, received_at: int | None) -> tuple[bool, f
     return acts, frozenset(name for name in assigned if flow.reads(name, now, origin))
 
 
+@functools.lru_cache(maxsize=1000)
+def may_reach(code: CodeType, offset: int, target: int) -> bool:
+    """True if the await at `offset` can lead to the one at `target`."""
+    flow = _Flow(code)
+    return flow.await_at(target) in flow.after(flow.await_at(offset), set())
+
+
+@functools.lru_cache(maxsize=1000)
+def may_return(code: CodeType, offset: int) -> bool:
+    flow = _Flow(code)
+    return any(flow.instructions[index].opname == "RETURN_VALUE" for index in flow.after(flow.await_at(offset), set()))
+
+
 class _Flow:
     """The control flow of a function, without its exception handlers. Positions are indexes of instructions."""
 

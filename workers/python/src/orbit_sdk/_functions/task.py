@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 if TYPE_CHECKING:
     from .listeners import Handling
     from .loop import Loop, Scope
-    from .unfinished import Place
+    from .wakeups import Place, Wakeup
 
 
 class Task(asyncio.Task[Any]):
@@ -35,6 +35,8 @@ class Task(asyncio.Task[Any]):
         self.interrupted: Handling | None = None
         # Where it was waiting when it took on its signal.
         self.woken_at: Place = ()
+        # Set once the handler of a signal has woken it, as it does the consumer of a queue.
+        self.wakeup: Wakeup | None = None
         # True while it waits for a lock or a semaphore.
         self.awaits_lock = False
         # The turn in which it has got one after waiting, or its parent had.

@@ -5,9 +5,7 @@ a wait for a signal that it has received, it waits for another signal and has no
 that is back where it gets its work. Nor does a task count that the code has given up.
 """
 
-import asyncio
 from collections.abc import Callable, Iterator
-from types import CodeType
 from typing import TYPE_CHECKING, Any
 
 from .captured import frames_of
@@ -16,20 +14,11 @@ from .names import name_path
 from .remaining_work import has_work
 from .step import LIBRARY_MODULES, Request
 from .task import Task, WatchedGather
+from .wakeups import Wakeup, is_at_queue, place_of
 
 if TYPE_CHECKING:
     from .listeners import Handling
     from .replay import Replay
-
-Place = tuple[tuple[CodeType, int], ...]
-
-
-def place_of(task: Task) -> Place:
-    return tuple((frame.f_code, frame.f_lasti) for frame in frames_of(task.get_coro()))
-
-
-def is_at_queue(place: Place) -> bool:
-    return bool(place) and place[-1][0] is asyncio.Queue.get.__code__
 
 
 def unfinished_waits(replay: Replay, scope: Scope, is_in_background: Callable[[Task], bool]) -> Iterator[str]:
@@ -38,17 +27,23 @@ def unfinished_waits(replay: Replay, scope: Scope, is_in_background: Callable[[T
     if not (handlers := list(filter(is_in_background, tasks))):
         return
     graph = _WaitGraph(replay)
-    excused: set[Task] = set()
+    given_up: set[Task] = set()
+    idle: set[Task] = set()
     for task in tasks:
         if task.cancelling():
-            excused.update(graph.tasks_below(task))
-        elif task.handling and (graph.is_idle(task) or _has_lost_for(task, task.handling)):
-            excused.update(it for it in graph.tasks_below(task) if it.handling is task.handling)
-    for task in handlers:
-        if task not in excused and (handling := task.interrupted or task.handling):
+            given_up.update(graph.tasks_below(task))
+        elif task.handling:
+            helpers = [it for it in graph.tasks_below(task) if it.handling is task.handling]
+            if _has_lost_for(task, task.handling):
+                given_up.update(helpers)
+            elif graph.is_idle(task):
+                idle.update(helpers)
+    for task in (it for it in handlers if it not in given_up):
+        if task not in idle and (handling := task.interrupted or task.handling):
             yield from (key for it in handling.round for key in it.keys)
-            if is_at_queue(task.woken_at):
-                yield from _backlog(handling, tasks)
+        # In the middle of an item, a consumer can look like an idle listener, or be where a later signal has woken it.
+        if (wakeup := task.wakeup) and not wakeup.is_idle(task) and (task not in idle or wakeup.is_in_loop(task)):
+            yield from _backlog(task, wakeup, scope)
 
 
 def _tasks_in(replay: Replay, scope: Scope) -> Iterator[Task]:
@@ -63,15 +58,12 @@ def _has_lost_for(task: Task, handling: Handling) -> bool:
     return task.is_abandoned and not (handling.task and task in handling.task.lineage())
 
 
-def _backlog(oldest: Handling, tasks: list[Task]) -> Iterator[str]:
-    """The later signals of the same listener. A consumer that has not been idle since may be at any of them."""
-    for task in tasks:
-        later: list[str] = []
-        handling = task.handling
-        while handling and handling.turn > oldest.turn:
-            later += handling.keys if handling.wait == oldest.wait else ()
-            handling = handling.previous
-        yield from reversed(later)
+def _backlog(task: Task, wakeup: Wakeup, ending: Scope) -> Iterator[str]:
+    """Omits the signals of code outside the scope, and those that its body has waited for."""
+    for it in wakeup.backlog(task):
+        receiver = it.main_task or it.task
+        if ending in it.scope.chain() and not (receiver and receiver.is_main and receiver.scope is ending):
+            yield from it.keys
 
 
 class _WaitGraph:
@@ -140,6 +132,8 @@ def _has_remaining_work(task: Task) -> bool:
 
 
 def _is_idle_consumer(task: Task) -> bool:
+    if task.wakeup and task.wakeup.is_idle(task):
+        return True
     if not task.handling or any(it is task.handling.task for it in task.lineage()):
         return False
     place = place_of(task)
