@@ -7,6 +7,7 @@
 import { parse } from "../json.js";
 import { scope } from "../scope.js";
 import type { Work } from "./beneficiaries.js";
+import { isInItem } from "./consumer-loops.js";
 import { blocksAround, namePath } from "./finished-blocks.js";
 import { BLOCKS, isOwnStep, nameOf, specOf } from "./journal.js";
 import { isAbandoned } from "./losers.js";
@@ -41,8 +42,14 @@ export interface Receipt {
 export class Handling {
   /** The positions at which its code has nothing left to do, because that is where a signal has woken it. */
   readonly idlePlaces = new Set<string>();
-  /** The handling of the next signal that a wait of this name has received. */
+  /** The handling of the next signal that background code has received. */
   next?: Handling;
+  /** Set if it has woken a consumer in the middle of an item: the signal that had woken the consumer at its queue. */
+  interrupted?: Handling;
+  /** That consumer has waited for this signal itself, as for an approval. It does not become a listener. */
+  isAnswer = false;
+  /** The last turn in which its consumer was woken again or has begun a step. It may have taken an item then. */
+  activeTurn = 0;
   /** Its signal comes last. Before it are those that the same code has received since it last came back to a wait. */
   receipts: Receipt[] = [];
   /** Its signal has led to a step with an effect. */
@@ -71,10 +78,30 @@ export class Handling {
   /** Call it when a result of this handling resumes code. */
   onWake({ place, turn, cause }: Suspension): void {
     if (turn >= this.turn || (cause?.isOfListener && !this.follows(cause))) return;
-    this.idlePlaces.add(place);
-    // A consumer that this signal has woken in the middle of an item goes back to its queue.
-    if (!cause || cause.isOfListener || cause.handling.idlePlaces.has(place)) return;
-    for (const earlier of cause.handling.idlePlaces) this.idlePlaces.add(earlier);
+    const busy = cause && !cause.isOfListener && !cause.handling.idlePlaces.has(place) ? cause.handling : undefined;
+    // A consumer that this signal has woken in the middle of an item is only idle back at its queue.
+    if (busy && [...busy.idlePlaces].some((it) => isInItem(it, place))) {
+      const first = busy.interrupted ?? busy;
+      if (first.turn < (this.interrupted ?? this).turn) this.interrupted = first;
+      first.activeTurn = Math.max(first.activeTurn, this.turn);
+      this.isAnswer ||= this.previous?.handling === busy;
+    } else {
+      this.idlePlaces.add(place);
+    }
+    for (const earlier of busy?.idlePlaces ?? []) this.idlePlaces.add(earlier);
+  }
+
+  /**
+   * The signals at which a consumer with this handling may be: the one that has woken it at its queue, and the later
+   * ones. Those of another listener count if the consumer has been active since. A trial judges the rest.
+   */
+  *backlog(): Generator<Handling> {
+    const first = this.interrupted ?? this;
+    const path = namePath(first.wait);
+    yield first;
+    for (let it = first.next; it; it = it.next) {
+      if (!it.isAnswer && (namePath(it.wait) === path || it.turn <= first.activeTurn)) yield it;
+    }
   }
 
   /** Code that another signal has woken does not poll. */
@@ -145,8 +172,10 @@ export class Listeners {
   delivered?: Handling;
   /** Set if the newest result is that of a sleep. */
   #sleep?: Step;
-  /** The number of signals that background code has received, and the newest, by the name path of the wait. */
-  readonly #received = new Map<string, { count: number; newest: Handling }>();
+  /** The number of signals that background code has received, by the name path of the wait. */
+  readonly #received = new Map<string, number>();
+  /** The newest of those signals. */
+  #newest?: Handling;
   /** The blocks in which a listener has received a signal. */
   readonly #listened = new WeakSet<Step>();
   readonly #endings = new Map<Step, Ending>();
@@ -206,8 +235,8 @@ export class Listeners {
     const isSignal = handling.turn === this.replay.turn;
     if (own?.isOfListener && isSignal) own.handling.renew();
     if (own && (own.isOfListener || !(isSignal || handling.follows(own)))) return own;
-    const { task } = handling;
-    return { handling, isOfListener: !!task && !task.isMain && !!runningStrand()?.descendsFrom(task) };
+    const { task, isAnswer } = handling;
+    return { handling, isOfListener: !!task && !task.isMain && !isAnswer && !!runningStrand()?.descendsFrom(task) };
   }
 
   onRequest(step: Step): void {
@@ -216,6 +245,7 @@ export class Listeners {
     step.isOfListener = !!cause?.isOfListener;
     step.strand = runningStrand();
     if (step.spec.kind === "await") this.#noteWait(step.key, step.spec.target!);
+    else if (cause && !cause.isOfListener) (cause.handling.interrupted ?? cause.handling).activeTurn = this.replay.turn;
     if (step.spec.kind === "value" && step.isNew && this.#isInHandler(step)) {
       step.spec.excerpt = HANDLER;
       this.replay.outbox.amend(step);
@@ -253,9 +283,9 @@ export class Listeners {
       this.delivered = newest;
       if (!taskOf(step)?.isMain) this.#listened.add(parent!);
       if (taskOf(step)?.isMain && parent === this.replay.root) return;
-      const earlier = this.#received.get(namePath(key));
-      if (earlier) earlier.newest.next = newest;
-      this.#received.set(namePath(key), { count: (earlier?.count ?? 0) + 1, newest });
+      if (this.#newest) this.#newest.next = newest;
+      this.#newest = newest;
+      this.#received.set(namePath(key), (this.#received.get(namePath(key)) ?? 0) + 1);
     }
   }
 
@@ -330,7 +360,7 @@ export class Listeners {
     if (!handling) return false;
     // Any listener may fill the queue of other code.
     const waits = step.isOfListener ? [this.#received.get(namePath(handling.wait))] : [...this.#received.values()];
-    const received = waits.reduce((sum, it) => sum + (it?.count ?? 0), 0);
+    const received = waits.reduce((sum: number, it) => sum + (it ?? 0), 0);
     return handling.excess(step) > Math.max(received - 1, 0);
   }
 

@@ -102,10 +102,13 @@ export function callingHelpers(): Caller[] {
   return entry < 0 ? callers : callers.slice(0, entry);
 }
 
-/** The position of the `await` or `then` for which V8 has called this promise hook. It is empty if there is none. */
+/**
+ * The `await` or `then` for which V8 has called this promise hook: the beginning of its function, and its offset in
+ * the file, as `FILE:LINE:COLUMN:OFFSET`. It is empty if there is none.
+ */
 export function placeOfHook(hook: CallableFunction): string {
   const site = callSites(hook, HOOK_FRAMES).find((it) => !(it.getFileName() ?? "node:").startsWith("node:"));
-  return site && !site.isAsync() ? `${site.getFileName()}:${site.getPosition()}` : "";
+  return site && !site.isAsync() ? `${beginningOf(site)}:${site.getPosition()}` : "";
 }
 
 /** The beginning of the async function for whose promise V8 has called this hook. A built-in function has none. */

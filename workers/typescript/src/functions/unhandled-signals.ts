@@ -72,7 +72,8 @@ export class UnhandledSignals implements Observer {
     for (const { work, cause } of suspensions) {
       const { handling, isOfListener } = cause!;
       if (givenUp.has(work) || isGivenUp(work, handling)) continue;
-      if ((waiting.get(work) ?? 0) >= handling.turn) {
+      const hasItem = !isOfListener && !!handling.interrupted;
+      if (!hasItem && (waiting.get(work) ?? 0) >= handling.turn) {
         // A helper may wait for another signal on behalf of code that is back at its own.
         const dependents = [...waitingCode([{ work, turn: 0 }]).keys()];
         const isBack = (signal: string): boolean =>
@@ -82,9 +83,9 @@ export class UnhandledSignals implements Observer {
         for (const wait of unfinished.flatMap(({ takers }) => takers)) this.list(ending, wait);
         if (unfinished.length === 0) continue;
       }
-      // The later signals may be in the queue of this code.
-      for (let it: Handling | undefined = handling; it; it = isOfListener ? undefined : it.next) {
-        for (const wait of it.takers) this.list(ending, wait);
+      for (const it of isOfListener ? [handling] : handling.backlog()) {
+        const isOwn = it !== handling && it.block === ending && it.task?.isMain;
+        if (!isOwn && it.block.chain().includes(ending)) for (const wait of it.takers) this.list(ending, wait);
       }
     }
   }
