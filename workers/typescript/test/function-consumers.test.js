@@ -54,6 +54,7 @@ async function transfers(ctx, between) {
 /** The wait in the middle of an item, the moves, and the listed waits. */
 const TRANSFERS = [
   ["next item", "job debited@1 flag debited@2", "job@1 flag@1"],
+  ["next item", "job debited@1 job debited@2", "job@1 job@2"],
   ["permit", "job debited@1 flag", "job@1 flag@1"],
   ["permit", "job debited@1 permit credited@1 flag debited@2", "flag@1"],
   ["permit", "job debited@1 flag permit debited@2", "job@1 flag@1 permit@1"],

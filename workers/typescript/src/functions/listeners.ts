@@ -84,7 +84,7 @@ export class Handling {
       const first = busy.interrupted ?? busy;
       if (first.turn < (this.interrupted ?? this).turn) this.interrupted = first;
       first.activeTurn = Math.max(first.activeTurn, this.turn);
-      this.isAnswer ||= this.previous?.handling === busy;
+      this.isAnswer ||= this.previous?.handling === busy && !this.previous.isOfListener;
     } else {
       this.idlePlaces.add(place);
     }
