@@ -310,11 +310,12 @@ pub(crate) async fn predict_findings(router: &Arc<Router>, action: &Action, id: 
     Ok(BatchTerms::default().judge(redrive_report(router, &command, id).await?))
 }
 
-/// The report on a redrive. It names no units, because reading a batch needs only the `list` right.
+/// The report on a redrive or a migration. It names no units, because reading a batch needs only the `list` right.
 async fn redrive_report(router: &Arc<Router>, command: &Command, id: &str) -> Result<RecoveryReport> {
     let (redrive, target) = match command {
         Command::Redrive(redrive) => (redrive, None),
         Command::Migrate(migrate @ Migrate { redrive: Some(redrive), .. }) => (redrive, Some(migrate)),
+        Command::Migrate(migrate) => return Ok(router.migration_report(id, migrate).await),
         _ => return Ok(RecoveryReport::default()),
     };
     let shard = router.shard(id);

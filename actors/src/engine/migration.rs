@@ -24,7 +24,14 @@ impl EngineCore {
             ..migrate
         };
         let shard = self.shard(id)?;
-        if request.dry_run { shard.check_migration(id, &migrate).await } else { shard.migrate(id, migrate).await }
+        let report = self.router()?.migration_report(id, &migrate).await;
+        let mut response =
+            if request.dry_run { shard.check_migration(id, &migrate).await } else { shard.migrate(id, migrate).await }?;
+        if response.obstacles.is_empty() {
+            let findings = report.warnings.into_iter().map(|message| pb::MigrationFinding { step: None, message });
+            response.warnings.splice(..0, findings);
+        }
+        Ok(response)
     }
 
     pub(super) async fn migration_to(

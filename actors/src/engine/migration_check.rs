@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use orbit_wire::api as pb;
 use workflow::internal::CollectTree;
@@ -11,6 +12,7 @@ use super::batches::{MigrationTarget, distinct_ids};
 use crate::api::query::{ExecutionQuery, IdPage};
 use crate::error::{Code, Error, Result};
 use crate::execution::request::Migrate;
+use crate::queries::migration::RecoveryReport;
 use crate::storage::read::ANSWER_BYTES_MAX;
 
 const PAGE_SIZE: usize = 1_000;
@@ -37,8 +39,12 @@ impl EngineCore {
         let MigrationTarget { at_next_run, drop_compensations, update_queued_tasks, .. } = *target;
         let migrate = &Migrate { at_next_run, drop_compensations, update_queued_tasks, ..Migrate::to(definition) };
         let check = |id: String| {
-            let shard = router.shard(&id);
-            async move { shard.check_migration(&id, migrate).await }
+            let router = Arc::clone(&router);
+            async move {
+                let mut checked = router.shard(&id).check_migration(&id, migrate).await?;
+                checked.warnings.extend(finding_of(&router.migration_report(&id, migrate).await));
+                Ok(checked)
+            }
         };
         let next_cursor = page.process(CONCURRENT_CHECKS, check, |id, result| report.add(id, result)).await?;
         let (obstacles, warnings) = (report.obstacles.into_sorted(), report.warnings.into_sorted());
@@ -59,6 +65,14 @@ impl EngineCore {
         }
         Ok(IdPage { ids: page, next_cursor: (to < ids.len()).then(|| to.to_string()) })
     }
+}
+
+/// One finding for a whole report. It names no child, so that executions with the same finding form one group.
+fn finding_of(report: &RecoveryReport) -> Option<pb::MigrationFinding> {
+    report.warnings.first()?;
+    let effect = if report.repeats.is_empty() { "has warnings" } else { "repeats work with new idempotency keys" };
+    let message = format!("a waiting redrive then {effect}; a dry run of one execution has the details");
+    Some(pb::MigrationFinding { step: None, message })
 }
 
 #[derive(Default)]

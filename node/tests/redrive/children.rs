@@ -142,17 +142,62 @@ fn descendants_that_a_waiting_redrive_continues_cannot_be_deleted() {
     shop.verify();
 }
 
+/// The warnings of a migration of `o`: in its dry run, in a check of many executions, and in a batch that applies it.
+fn migration_warnings(shop: &Shop, version: &str) -> [String; 3] {
+    let dry_run = shop.post("executions/o/migrate", json!({"version": version, "dry_run": true}));
+    let check = shop.post("migrations/check", json!({"version": version, "execution_ids": ["o"]}));
+    let batch = shop.post("executions:batch", json!({"action": "migrate", "version": version, "execution_ids": ["o"]}));
+    let path = format!("batches/{}", batch["batch_id"].as_str().unwrap());
+    let batch = eventually("the batch", || Some(shop.get(&path)).filter(|batch| batch["status"] == "DONE"));
+    let texts = |warnings: &Value| warnings.as_array().into_iter().flatten().map(Value::to_string).collect();
+    [dry_run, check, batch].map(|response| texts(&response["warnings"]))
+}
+
+#[test]
+fn migration_that_lets_a_waiting_redrive_continue_its_children_has_no_warning() {
+    let shop = waiting_redrive("", "");
+    shop.node.deploy(&fixed(&document("pay", CHARGE_AND_MAIL), "old", "new"));
+    shop.node.deploy(&parent("bill", "pay", "").replace("1.0.0", "2.0.0"));
+    shop.node.deploy(&parent("order", "bill", "").replace("1.0.0", "2.0.0"));
+    assert_eq!(migration_warnings(&shop, "2.0.0"), ["", "", ""]);
+    continue_with_mail(&shop);
+}
+
 #[test]
 fn migration_warns_if_it_makes_a_waiting_redrive_start_a_new_child() {
     let shop = waiting_redrive("", "");
-    let warnings = |version: &str, options: &str| {
-        shop.node.deploy(&parent("order", "bill", options).replacen("1.0.0", version, 1));
-        shop.post("executions/o/migrate", json!({"version": version}))["warnings"].take()
-    };
-    assert_eq!(warnings("2.0.0", "on_failure: suspend"), json!([]));
-    assert_says(warnings("3.0.0", "input: {new: true}"), "the finished work of its earlier child runs again");
+    shop.node.deploy(&parent("order", "bill", "input: {new: true}").replacen("1.0.0", "2.0.0", 1));
+    let migrated = shop.post("executions/o/migrate", json!({"version": "2.0.0"}));
+    assert_says(&migrated["warnings"], "work of o.bill.pay that was not undone runs again");
     shop.run("limit set hold --workflow order --concurrency 1");
     assert_eq!(shop.succeed("charge")["execution_id"], "o.bill:a2.pay");
+}
+
+#[test]
+fn migration_warns_if_it_makes_a_waiting_redrive_start_a_new_grandchild() {
+    let shop = waiting_redrive("", "");
+    shop.node.deploy(&parent("bill", "pay", "input: {new: true}").replacen("1.0.0", "2.0.0", 1));
+    shop.node.deploy(&parent("order", "bill", "").replace("1.0.0", "2.0.0"));
+    let [dry_run, check, batch] = migration_warnings(&shop, "2.0.0");
+    assert_says(dry_run, "work of o.bill.pay that was not undone runs again");
+    assert_says(check, "a waiting redrive then repeats work");
+    assert_says(batch, "work of o.bill.pay that was not undone runs again");
+    shop.run("limit set hold --workflow order --concurrency 1");
+    assert_eq!(shop.succeed("charge")["execution_id"], "o.bill.pay:a2");
+}
+
+#[test]
+fn migration_warns_if_the_child_of_a_waiting_redrive_does_not_fit_its_new_version() {
+    let shop = waiting_redrive("", "");
+    shop.node.deploy(&fixed(&document("pay", CHARGE_AND_MAIL), "charge", "debit"));
+    shop.node.deploy(&parent("bill", "pay", "").replace("1.0.0", "2.0.0"));
+    shop.node.deploy(&parent("order", "bill", "").replace("1.0.0", "2.0.0"));
+    let [dry_run, check, batch] = migration_warnings(&shop, "2.0.0");
+    assert_says(dry_run, "child o.bill.pay cannot continue");
+    assert_says(check, "a waiting redrive then has warnings");
+    assert_says(batch, "child o.bill.pay cannot continue");
+    shop.run("limit set hold --workflow order --concurrency 1");
+    shop.ends("o", "FAILED");
 }
 
 #[test]

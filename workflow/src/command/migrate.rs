@@ -104,11 +104,9 @@ impl Migrate {
                 let facts = Facts { new_input: input.as_ref(), new_items: Some(&items), ..facts };
                 let revised = facts.revised_steps(&revised);
                 let unnamed = named.map(|named| unnamed_units(&named, &events)).unwrap_or_default();
-                Ok(AffectedWork {
-                    unnamed,
-                    uncorrected,
-                    ..AffectedWork::of_events(&facts, run.keys.rules, &revised, &events)
-                })
+                let mut affected = AffectedWork::of_events(&facts, run.keys.rules, &revised, &events);
+                affected.add_waiting_children(&facts, &check.revised_steps);
+                Ok(AffectedWork { unnamed, uncorrected, ..affected })
             }
         }
     }

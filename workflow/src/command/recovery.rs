@@ -8,7 +8,7 @@ use super::redrive_options::RedriveOptions;
 use super::{Redrive, Refusal};
 use crate::decide::facts::Facts;
 use crate::decide::{Action, Role, step_name, violation};
-use crate::definition::Definition;
+use crate::definition::{Definition, Step};
 use crate::event::working::{Event, WorkflowRedriven};
 use crate::event::{Parent, RedriveAction};
 use crate::function::is_activation;
@@ -128,11 +128,15 @@ impl AffectedWork {
             definition.steps.iter().filter(|step| step.parent.is_none()).count() > definition.root.steps.len();
         has_handlers
             || definition.steps.iter().any(|step| {
-                let mut actions =
-                    Action::of_step(step).into_iter().chain(step.compensate.as_ref().map(Action::of_undo));
-                actions.any(|action| !matches!(action, Action::Task(_)))
+                actions_of(step).any(|action| !matches!(action, Action::Task(_)))
                     || step.block().is_some_and(|block| step.retry.is_some() || block.steps.is_empty())
             })
+    }
+
+    /// False if no step or compensation of the document itself starts a child.
+    #[must_use]
+    pub fn can_have_children(definition: &Definition) -> bool {
+        definition.steps.iter().flat_map(actions_of).any(|action| matches!(action, Action::Workflow { .. }))
     }
 
     /// The work that a new execution in place of this one would repeat.
@@ -174,6 +178,21 @@ impl AffectedWork {
         affected
     }
 
+    /// Adds the children that an earlier redrive has yet to continue, in the steps that a migration changes. The report
+    /// of that redrive assumed the old definition.
+    pub(super) fn add_waiting_children(&mut self, facts: &Facts<'_>, changed: &BTreeSet<String>) {
+        let retried: HashSet<&Key> = retried(&self.events).collect();
+        for (key, unit) in facts.state.units.unresolved() {
+            if unit.status == Status::Redriven
+                && !retried.contains(key)
+                && changed.contains(&step_name(key))
+                && let Some(child) = child_of(facts, key, unit)
+            {
+                self.children.push(AffectedChild { version: facts.revised_child_version(key, unit), ..child });
+            }
+        }
+    }
+
     fn restart(&mut self, facts: &Facts<'_>, key: &Key) {
         let Some(unit) = facts.unit(key).filter(|unit| unit.idempotency_key.is_some() && !is_activation(key)) else {
             return;
@@ -185,6 +204,10 @@ impl AffectedWork {
             None => self.restarted.push(key.clone()),
         }
     }
+}
+
+fn actions_of(step: &Step) -> impl Iterator<Item = Action<'_>> {
+    Action::of_step(step).into_iter().chain(step.compensate.as_ref().map(Action::of_undo))
 }
 
 /// The innermost units that these events retry outside the `named` ones.

@@ -13,7 +13,7 @@ use workflow::internal::CollectTree;
 use workflow::internal::working::{AffectedChild, AffectedWork, Migrate, Recovery, RedriveOptions, Run, is_child_of};
 use workflow::internal::working::{Forecast, LoadedDefinition, has_standing_work};
 use workflow::key::{Key, ROOT};
-use workflow::state::RunStatus;
+use workflow::state::{RunStatus, Status};
 
 use super::forecast::{Harms, LISTED_MAX, Listed};
 use super::{fold_of, history_for};
@@ -205,6 +205,11 @@ pub(super) enum FindRepeats {
         #[serde(default)]
         taken_over: BTreeSet<String>,
     },
+    /// A migration without a redrive of its own. From format 6 on.
+    Migration {
+        id: String,
+        definition_hash: String,
+    },
 }
 
 impl ShardRead for FindRepeats {
@@ -220,6 +225,7 @@ impl ShardRead for FindRepeats {
             Self::Redrive { request, .. } => (&request.execution_id, None),
             Self::Child(child) => (&child.id, None),
             Self::Other { id, .. } => (id, None),
+            Self::Migration { id, definition_hash } => (id, Some(target_definition(replica, definition_hash).await?)),
         };
         let find = |mut run: Run, record: &RunRecord| match self {
             Self::Child(child) => Repeats::of_child(context, &run, record, child),
@@ -233,6 +239,13 @@ impl ShardRead for FindRepeats {
                     &run,
                     AffectedWork::of_units(&run.facts(replica.now_ms()), units.map(|(key, _)| key)),
                 )
+            }
+            Self::Migration { .. } => {
+                let is_waiting = run.state().units.unresolved().any(|(_, unit)| unit.status == Status::Redriven);
+                let Some(definition) = target.filter(|_| is_waiting) else { return Ok(Repeats::default()) };
+                let command = Migrate { definition, drop_compensations: true, recovery: None };
+                // The migration itself reports its refusal.
+                Repeats::new(context, &run, command.affected_work(&run, replica.now_ms()).unwrap_or_default())
             }
             Self::Redrive { request, options, .. } => {
                 let definition = target.unwrap_or_else(|| Arc::clone(run.definition()));
@@ -361,6 +374,32 @@ impl Router {
             // The redrive itself reports its refusal.
             Err(error) if error.code == Code::NotRedrivable => {}
             Err(error) => report.warnings.push(format!("the redrive of {id} could not be checked ({})", error.code)),
+        }
+        report
+    }
+
+    /// The report on the earlier redrives that a migration changes, because they have yet to continue their children.
+    /// It names no units, because the caller may lack the right to read those children.
+    pub(crate) async fn migration_report(
+        self: &Arc<Self>,
+        id: &str,
+        migrate: &crate::execution::request::Migrate,
+    ) -> RecoveryReport {
+        let mut report = RecoveryReport::default();
+        if migrate.at_next_run
+            || self.formats.current() < format::LEDGER
+            || !AffectedWork::can_have_children(&migrate.definition)
+        {
+            return report;
+        }
+        let read = FindRepeats::Migration { id: id.to_owned(), definition_hash: migrate.definition.hash.clone() };
+        match self.shard(id).read(read).await {
+            Ok(found) => {
+                // Forecasts are left out, because a migration has no `on_repeat` to give consent with.
+                let RecoveryReport { warnings, repeats, .. } = self.report_repeats(id, found, &|_| false).await;
+                report = RecoveryReport { warnings, repeats, ..report };
+            }
+            Err(error) => report.warnings.push(format!("the children of {id} could not be checked ({})", error.code)),
         }
         report
     }

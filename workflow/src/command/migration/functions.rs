@@ -5,10 +5,11 @@ use crate::contract::Contract;
 use crate::decide::facts::Facts;
 use crate::definition::Definition;
 use crate::definition::extras::DefinitionExtras;
+use crate::event::Child;
 use crate::function::spec::{AddedKind, StepSpec};
 use crate::function::{function_of, is_added, name_of};
 use crate::key;
-use crate::state::{Status, Unit};
+use crate::state::{Status, Unit, Work};
 
 impl Checker<'_> {
     pub(super) fn check_added_steps(&mut self) {
@@ -21,6 +22,15 @@ impl Checker<'_> {
             if is_open && !self.keeps_contract(spec) {
                 let predicate = format!("has the open step `{name}`, but the contract of {} changes", spec.target);
                 self.found.refuse_step(id, &predicate);
+            }
+            if let (true, Some(Work::Child(child))) = (is_open, &unit.work)
+                && let [old, Some(new)] = [self.old, self.new].map(|it| it.definition.workflows.get(&child.workflow))
+                && old != Some(new)
+                && new.to_string() != child.version
+            {
+                let Child { version, workflow, .. } = child;
+                let predicate = format!("has the open step `{name}`, which keeps version {version} of {workflow}");
+                self.found.warn_step(id, &predicate);
             }
             let is_undone = state.undos.get(key).is_some_and(|undo| undo.outcome.is_some());
             let undo = spec.compensate.as_deref().filter(|_| (is_open || Unit::happened(unit)) && !is_undone);

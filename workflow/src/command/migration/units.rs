@@ -51,23 +51,14 @@ impl Checker<'_> {
                 self.found.refuse_step(key::last_segment(key).id, "is being compensated, but loses its compensation");
             }
         }
-        self.check_waiting_redrives();
-    }
-
-    /// Checks redrives that are still pending because the run is paused. They will use the new definition, which their
-    /// responses did not describe.
-    fn check_waiting_redrives(&mut self) {
-        for (key, unit) in self.old.state.units.unresolved().filter(|(_, unit)| unit.status == Status::Redriven) {
-            let name = step_name(key);
-            if !self.found.revised_steps.contains(&name) {
-                continue;
-            }
-            if self.new.revision_may_duplicate(key) {
-                self.found.refuse_step(&name, "may have taken effect, and would be retried with another input");
-            } else if matches!(unit.work, Some(Work::Child(_))) && self.new.is_request_revised(key) {
-                let repeat = "is redriven, and now starts a new child, so the finished work of its earlier child runs \
-                              again with new idempotency keys";
-                self.found.warn_step(&name, repeat);
+        for (key, unit) in state.units.unresolved() {
+            // Check redrives that are still pending because the run is paused. They will use the new definition.
+            if unit.status == Status::Redriven
+                && self.found.revised_steps.contains(&step_name(key))
+                && self.new.revision_may_duplicate(key)
+            {
+                self.found
+                    .refuse_step(&step_name(key), "may have taken effect, and would be retried with another input");
             }
         }
     }

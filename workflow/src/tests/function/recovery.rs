@@ -192,6 +192,21 @@ fn failed_child_may_have_taken_effect() {
 }
 
 #[test]
+fn migration_warns_that_an_open_child_keeps_its_version() {
+    let body = edited(MAIN, "signals: [go]}}}", "workflows: [c]}}}\nworkflows: {c: {version: 1.0.0}}");
+    let mut run = TestRun::start(&body);
+    run.dispatch("main.@1");
+    run.add("main.c@1", r#"{"kind":"workflow","target":"c"}"#);
+    let mut warnings = |version: &str| {
+        let definition = definition(&edited(&body, "c: {version: 1", &format!("c: {{version: {version}")));
+        let check = run.handle(Migrate { definition, drop_compensations: false, recovery: None });
+        Vec::from_iter(check.warnings.into_iter().map(|warning| warning.message))
+    };
+    assert_eq!(warnings("2"), ["`main` has the open step `c`, which keeps version 1.0.0 of c"]);
+    assert_eq!(warnings("1"), [""; 0]);
+}
+
+#[test]
 fn migration_wakes_a_parked_function() {
     let mut run = activated();
     run.add("main.wait@1", r#"{"kind":"await","target":"go"}"#).update(FunctionEntry::Park(0));
