@@ -12,12 +12,13 @@ const WORKERS = { live: {}, replayed: { maxIdleFunctions: 0 } };
 const LIMIT = { timeout: 20_000 };
 let functions = 0;
 
-/** Each move is a signal to send, or a step to wait for. Returns the waits that the first run has listed. */
-async function play(t, options, code, moves) {
+/** Each move is a signal to send, a step to wait for, or `release`. Returns the waits that the first run has listed. */
+async function play(t, options, code, moves, release) {
   const worker = node.worker(options);
   const execution = await node.start(t, worker, worker.function(`f${functions++}`, { version, uses }, code));
   for (const move of moves.split(" ")) {
-    await (move.includes("@") ? eventOf(execution, "StepAdded", `main.${move}`) : execution.signal(move, 1));
+    if (move === "release") release();
+    else await (move.includes("@") ? eventOf(execution, "StepAdded", `main.${move}`) : execution.signal(move, 1));
   }
   await execution.result();
   const events = await Array.fromAsync(execution.history({ run: 1 }));
@@ -95,4 +96,54 @@ for (const [mode, options] of Object.entries(WORKERS)) {
     };
     assert.equal(await play(t, options, code, "job debit@1 flag debit@2 close"), "job@1 flag@1");
   });
+}
+
+/** The moves, and the listed waits. The listener of `flag` checks its item, and `permit` is only a setting. */
+const OTHER_LISTENERS = {
+  "checked after the wakeup": ["job stuck@1 flag release flag@2", "job@1 flag@1"],
+  "checked during the wakeup": ["flag check@1 job stuck@1 release flag@2", "flag@1 job@1"],
+  "earlier setting": ["permit permit@2 job stuck@1", "job@1"],
+  "later setting": ["job stuck@1 permit permit@2", "job@1 permit@1"],
+};
+
+for (const [mode, options] of Object.entries(WORKERS)) {
+  for (const [title, [moves, expected]] of Object.entries(OTHER_LISTENERS)) {
+    for (const end of ["signal", "race", "helper"]) {
+      test(`a stopped consumer lists the signals of other listeners: ${title}, ${end}, ${mode}`, LIMIT, async (t) => {
+        const isReleased = deferred();
+        const code = async (_, ctx) => {
+          const first = deferred();
+          void on(ctx, job, first.resolve);
+          void on(ctx, flag, async (item) => (await ctx.step("check", () => isReleased.promise), first.resolve(item)));
+          void on(ctx, permit, (value) => ctx.publish("setting", value));
+          void (async () => {
+            await ctx.publish("stuck", await first.promise);
+            await deferred().promise;
+          })();
+          const closed = async () => await ctx.waitForSignal("close", close);
+          if (end === "race") await ctx.race("end", { closed, day: () => ctx.sleep("day", "1d") });
+          else await (end === "helper" ? Promise.race([closed()]) : ctx.waitForSignal("close", close));
+        };
+        assert.equal(await play(t, options, code, `${moves} close`, isReleased.resolve), expected);
+      });
+    }
+  }
+
+  for (const [starter, expected] of Object.entries({ listener: "job@1", promise: "job@1", main: "" })) {
+    test(`an endless poll lists no setting: ${starter}, ${mode}`, LIMIT, async (t) => {
+      const code = async (_, ctx) => {
+        const isStarted = deferred();
+        const poll = async () => {
+          if (starter !== "listener") await isStarted.promise;
+          for (let count = 0; ; count++) await ctx.sleep("pause", count < 30 ? 1 : "1d");
+        };
+        void on(ctx, permit, (value) => ctx.publish("setting", value));
+        void (starter === "listener" ? on(ctx, job, () => void poll()) : poll());
+        if (starter === "promise") void on(ctx, job, isStarted.resolve);
+        if (starter === "main") isStarted.resolve(await ctx.waitForSignal("start", job));
+        await ctx.waitForSignal("close", close);
+      };
+      assert.equal(await play(t, options, code, "job pause@31 permit permit@2 close"), expected);
+    });
+  }
 }

@@ -1,6 +1,7 @@
 package functiontest
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
@@ -215,6 +216,105 @@ func TestAStoppedConsumerListsAnItemThatItsListenerHasChecked(t *testing.T) {
 		r.await("StepSucceeded", "debit@2")
 		r.closeAndWant(path, "add@1", "import@1")
 		x.wantEffects("-1 check +1 -2")
+	})
+}
+
+func TestAStoppedConsumerListsTheSignalsOfOtherListeners(t *testing.T) {
+	// A move is a signal to send, a step to wait for, or the release of the check.
+	cases := map[string]struct{ moves, listed string }{
+		"checked after the wakeup":  {"note stuck@1 other release import@2", "add@1 import@1"},
+		"checked during the wakeup": {"other check@1 note stuck@1 release import@2", "add@1 import@1"},
+		"finished before":           {"other release import@2 note stuck@1", "add@1"},
+	}
+	for name, c := range cases {
+		endings(t, name, func(x *fixture, launch func(code) run, path string) {
+			released := make(chan struct{})
+			validate := func(ctx context.Context, n int) (int, error) {
+				select {
+				case <-released:
+					return n, nil
+				case <-ctx.Done():
+					return 0, ctx.Err()
+				}
+			}
+			r := launch(func(f *flow, _ int) (int, error) {
+				q := &transfers{fixture: x}
+				q.between = func(f *flow, n int) {
+					f.Publish("stuck", n)
+					f.WaitUntil(func() bool { return false })
+				}
+				q.listen(f, "add", note)
+				on(f, "import", other, func(f *flow, n int) {
+					orbit.Step(f, "check", validate, n).Get()
+					if name != "finished before" {
+						q.queue = append(q.queue, n)
+					}
+				})
+				orbit.Go(f, q.consume)
+				return orbit.Wait(f, "close", proceed).Get()
+			})
+			for move := range strings.FieldsSeq(c.moves) {
+				switch {
+				case move == "release":
+					close(released)
+				case strings.Contains(move, "@"):
+					r.await("StepAdded", move)
+				default:
+					r.send(move, 1)
+				}
+			}
+			r.closeAndWant(path, strings.Fields(c.listed)...)
+		})
+	}
+}
+
+func TestAnEndlessPollListsNoSetting(t *testing.T) {
+	for starter, listed := range map[string][]string{"listener": {"start@1"}, "main": nil} {
+		endings(t, starter, func(x *fixture, launch func(code) run, path string) {
+			r := launch(func(f *flow, _ int) (int, error) {
+				isStarted := false
+				on(f, "set", other, func(f *flow, n int) { f.Publish("setting", n) })
+				poll := orbit.Go(f, func(f *flow) (int, error) {
+					f.WaitUntil(func() bool { return isStarted })
+					for {
+						f.Sleep("pause", time.Millisecond).Get()
+					}
+				})
+				if starter == "main" {
+					defer poll.Cancel()
+					orbit.Wait(f, "start", note).Get()
+					isStarted = true
+				} else {
+					on(f, "start", note, func(*flow, int) { isStarted = true })
+				}
+				return orbit.Wait(f, "close", proceed).Get()
+			})
+			r.send("note", 1)
+			r.await("StepAdded", "pause")
+			r.send("other", 9)
+			r.await("StepAdded", "set@2")
+			r.closeAndWant(path, listed...)
+		})
+	}
+}
+
+func TestAnIdleConsumerBehindAGateListsNoItem(t *testing.T) {
+	endings(t, "Go", func(x *fixture, launch func(code) run, path string) {
+		r := launch(func(f *flow, _ int) (int, error) {
+			isOpen := false
+			q := &transfers{fixture: x, between: func(*flow, int) {}}
+			q.listen(f, "add", note)
+			on(f, "open", other, func(*flow, int) { isOpen = true })
+			orbit.Go(f, func(f *flow) (int, error) {
+				f.WaitUntil(func() bool { return isOpen })
+				return q.consume(f)
+			})
+			return orbit.Wait(f, "close", proceed).Get()
+		})
+		r.send("other", 0)
+		r.send("note", 1, 2)
+		r.await("StepSucceeded", "credit@2")
+		r.closeAndWant(path, "open@1")
 	})
 }
 

@@ -166,6 +166,7 @@ func (co *coroutine) yield() {
 	co.replay.yielded <- struct{}{}
 	<-co.resume
 	co.exitIfStopped()
+	co.noteActivity()
 }
 
 // exitIfStopped uses Goexit, because the code could recover from a panic.

@@ -21,6 +21,8 @@ type receipt struct {
 	hasEffect bool
 	// turn is that in which code has first read it, and index the length of the receipt log before that.
 	turn, index int
+	// activeTurn is the last in which the receiver, or code that it has started, has run for it.
+	activeTurn int
 }
 
 // noteFinishedWait indexes a wait by the blocks and branches around it, for a replay that does not enter them.
@@ -146,13 +148,14 @@ func (co *coroutine) unfinished(ending *Step) []*receipt {
 	receipts := filter(co.receipts, func(it *receipt) bool {
 		return co.handles(it) && (it.receiver != ending.block.main || !isListener)
 	})
-	for _, w := range co.wakeups {
-		receipts = append(receipts, w.withBacklog(co)...)
-	}
 	// What the ending code has started for its own signal is a background loop, unless it dispatches signals.
-	return filter(receipts, func(it *receipt) bool {
+	isListed := func(it *receipt) bool {
 		return it.receiver.block.isInside(ending) && (it.receiver != ending.block.main || it.isFollowed)
-	})
+	}
+	for _, w := range co.wakeups {
+		receipts = append(receipts, w.withBacklog(co, isListed)...)
+	}
+	return filter(receipts, isListed)
 }
 
 // noteCancel remembers the signals whose handling the code of a block is about to cancel. The end lists them if the

@@ -7,7 +7,8 @@ import (
 )
 
 // Code that a handler wakes in WaitUntil also handles that signal, like the consumer of a queue. It is idle when it
-// blocks in that WaitUntil again. Until then it may be at any signal of its backlog.
+// blocks in that WaitUntil again. Until then it may be at any signal of its backlog: those whose listeners have run
+// since it was last idle, because they may have filled its queue.
 
 // place identifies a call of WaitUntil by its whole stack, because a queue and a lock may share a helper function.
 type place uint64
@@ -25,12 +26,20 @@ type wakeup struct {
 	place    place
 	receipts []*receipt
 	turn     int
+	// idleTurn is the last turn in which the consumer was idle.
+	idleTurn int
 	// previous is the handling that the coroutine had before.
 	previous *handling
 	// passed is the length of the receipt log when the code last found the condition true without blocking.
 	passed int
-	// drained has, by signal, the length of the receipt log when the code was last idle in a later WaitUntil.
-	drained map[string]int
+	// visits counts the later calls of WaitUntil, by place. isInLaterLoop means that the newest has repeated one.
+	visits        map[place]int
+	isInLaterLoop bool
+}
+
+func (w *wakeup) visit(at place) {
+	w.visits[at]++
+	w.isInLaterLoop = w.visits[at] > 1
 }
 
 // consumer is the part of a coroutine that the next iteration of a repeat continues.
@@ -46,7 +55,8 @@ type consumer struct {
 
 // logReceipt omits the signals of the main code until a backlog can have them, so that a long loop keeps none.
 func (r *Replay) logReceipt(it *receipt, receiver *coroutine) {
-	it.turn, it.index = r.turn, len(r.receiptLog)
+	it.turn, it.activeTurn = r.turn, r.turn
+	it.index = len(r.receiptLog)
 	if r.hasWakeups || !receiver.isMain() {
 		r.receiptLog = append(r.receiptLog, it)
 	}
@@ -66,6 +76,14 @@ func (r *Replay) noteCauses(co *coroutine) {
 	for _, it := range co.allReceipts() {
 		r.causes.add(it)
 	}
+	co.noteActivity()
+}
+
+// noteActivity records that the code of its signals has run in this turn.
+func (co *coroutine) noteActivity() {
+	for _, it := range co.receipts {
+		it.activeTurn = co.replay.turn
+	}
 }
 
 func (it *receipt) isInBackground() bool { return !it.receiver.isMain() }
@@ -81,7 +99,7 @@ func (co *coroutine) onPass(at place) {
 	log := co.replay.receiptLog
 	for owner := co; owner != nil; owner = owner.parent {
 		for _, w := range owner.wakeups {
-			if w.place == at {
+			if w.visit(at); w.place == at {
 				w.passed = len(log)
 			}
 		}
@@ -91,7 +109,9 @@ func (co *coroutine) onPass(at place) {
 	}
 	if !co.hasSlept && !slices.ContainsFunc(co.allReceipts(), (*receipt).isInBackground) {
 		isQueued := func(it *receipt) bool { return it.isInBackground() && !it.hasEffect }
-		co.takeOn(at, filter(log[co.checked:], isQueued))
+		if queued := filter(log[co.checked:], isQueued); len(queued) > 0 {
+			co.takeOn(at, queued, queued[0].turn)
+		}
 	}
 	co.checked = len(log)
 }
@@ -100,19 +120,14 @@ func (co *coroutine) onPass(at place) {
 func (co *coroutine) onBlock(at place) {
 	co.replay.noteCauses(co)
 	for owner := co; owner != nil; owner = owner.parent {
+		for _, w := range owner.wakeups {
+			w.visit(at)
+		}
 		index := slices.IndexFunc(owner.wakeups, func(w *wakeup) bool { return w.place == at })
 		if index < 0 {
 			continue
 		}
 		finished := owner.wakeups[index]
-		for _, w := range owner.wakeups[:index] {
-			for _, it := range finished.receipts {
-				// If the code has taken a further item since this signal, the signal may be that item.
-				if w.passed <= it.index {
-					w.drained[it.signal] = len(co.replay.receiptLog)
-				}
-			}
-		}
 		owner.wakeups = owner.wakeups[:index:index]
 		isOlder := func(it *receipt) bool { return it.turn <= finished.turn && !slices.Contains(finished.receipts, it) }
 		for heir := co; heir != owner.parent; heir = heir.parent {
@@ -136,7 +151,7 @@ func (co *coroutine) onWake(at place, since int) {
 	if co.hasOwnWork() {
 		causes = filter(causes, func(it *receipt) bool { return it.turn > since })
 	}
-	co.takeOn(at, causes)
+	co.takeOn(at, causes, co.replay.turn)
 	if at == co.firstPlace {
 		co.checked = len(co.replay.receiptLog)
 	}
@@ -155,12 +170,12 @@ func (co *coroutine) takeWakeups(f *Future) {
 		return
 	}
 	for _, w := range helper.wakeups {
-		co.takeOn(w.place, w.receipts)
+		co.takeOn(w.place, w.receipts, w.idleTurn)
 	}
 }
 
 // takeOn begins a wakeup. The code of a block takes on no signal of its own listeners, because it ends that block.
-func (co *coroutine) takeOn(at place, receipts []*receipt) {
+func (co *coroutine) takeOn(at place, receipts []*receipt, idleTurn int) {
 	own := co.allReceipts()
 	for _, w := range co.wakeups {
 		if w.place == at && w.isInBackground() {
@@ -177,7 +192,10 @@ func (co *coroutine) takeOn(at place, receipts []*receipt) {
 	} else if len(receipts) == 0 || len(own) > len(co.receipts) {
 		return
 	}
-	w := &wakeup{place: at, receipts: receipts, turn: co.replay.turn, previous: co.handling, drained: map[string]int{}}
+	w := &wakeup{
+		place: at, receipts: receipts, turn: co.replay.turn, idleTurn: idleTurn, previous: co.handling,
+		visits: map[place]int{},
+	}
 	co.wakeups, co.replay.hasWakeups = append(slices.Clip(co.wakeups), w), true
 	co.hasSlept = co.hasSlept && !w.isInBackground()
 	if newest := receipts[len(receipts)-1]; newest.isInBackground() || !co.hasOwnWork() {
@@ -185,23 +203,30 @@ func (co *coroutine) takeOn(at place, receipts []*receipt) {
 	}
 }
 
-// withBacklog returns the signals of a wakeup, and the later ones that may be in the same queue. Those of another
-// listener count only if the consumer has taken a further item since. That listener's own effects prove nothing,
-// because it may check or confirm an item that it queues.
-func (w *wakeup) withBacklog(co *coroutine) []*receipt {
-	all := slices.Clone(w.receipts)
-	first := slices.MinFunc(all, func(a, b *receipt) int { return a.index - b.index })
-	for _, later := range co.replay.receiptLog[first.index:] {
+// withBacklog returns the signals of a wakeup, and those that may be in the same queue. A listener's own effects prove
+// nothing, because it may check or confirm an item that it queues.
+//
+// Code that a gate has let into a poll or another loop is not in the middle of an item. Nor is code whose own signal
+// the end does not list. There, the signals of another listener count only if it has taken a further item since.
+func (w *wakeup) withBacklog(co *coroutine, isListed func(*receipt) bool) []*receipt {
+	isGate := w.passed == 0 && (w.isInLaterLoop || co.block.hasPoll(co.handling))
+	isInItem := !isGate && slices.ContainsFunc(w.receipts, isListed)
+	first := slices.MinFunc(w.receipts, func(a, b *receipt) int { return a.index - b.index })
+	return slices.Concat(w.receipts, filter(co.replay.receiptLog, func(other *receipt) bool {
 		isOfSameListener := slices.ContainsFunc(w.receipts, func(it *receipt) bool {
-			return it.signal == later.signal || it.receiver == later.receiver && it.isInBackground()
+			return it.signal == other.signal || it.receiver == other.receiver && it.isInBackground()
 		})
-		mayBeTaken := later.index < w.passed && later.index >= w.drained[later.signal] &&
-			later.isInBackground() && later.receiver != co
-		if isOfSameListener || mayBeTaken {
-			all = append(all, later)
-		}
-	}
-	return all
+		isLater := other.index >= first.index
+		mayBeQueued := isInItem && other.activeTurn >= w.idleTurn || isLater && other.index < w.passed
+		return isLater && isOfSameListener || mayBeQueued && other.isInBackground() && other.receiver != co
+	}))
+}
+
+// hasPoll is true if the block has an open step of this handling that repeats a sleep, or counts as an endless poll.
+func (s *Step) hasPoll(h *handling) bool {
+	return h != nil && s.block != nil && slices.ContainsFunc(s.block.open.sorted(), func(step *Step) bool {
+		return step.handling == h && (h.sleeps[namePath(step.key)] > 0 || h.isEndless(step)) || step.hasPoll(h)
+	})
 }
 
 // filter returns a new slice with the matching items.

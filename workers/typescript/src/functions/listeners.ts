@@ -38,18 +38,22 @@ export interface Receipt {
   isFirst: boolean;
 }
 
+/** The signals whose listeners have run in one turn. The list leads forward, so only a backlog retains it. */
+interface Activity {
+  handlings: Set<Handling>;
+  next?: Activity;
+}
+
 /** The work that one signal has led to. */
 export class Handling {
   /** The positions at which its code has nothing left to do, because that is where a signal has woken it. */
   readonly idlePlaces = new Set<string>();
-  /** The handling of the next signal that background code has received. */
-  next?: Handling;
+  /** The turn in which it has first woken code other than its listener. That code was idle until then. */
+  wakeup?: Activity;
   /** Set if it has woken a consumer in the middle of an item: the signal that had woken the consumer at its queue. */
   interrupted?: Handling;
   /** That consumer has waited for this signal itself, as for an approval. It does not become a listener. */
   isAnswer = false;
-  /** The last turn in which its consumer was woken again or has begun a step. It may have taken an item then. */
-  activeTurn = 0;
   /** Its signal comes last. Before it are those that the same code has received since it last came back to a wait. */
   receipts: Receipt[] = [];
   /** Its signal has led to a step with an effect. */
@@ -83,7 +87,6 @@ export class Handling {
     if (busy && [...busy.idlePlaces].some((it) => isInItem(it, place))) {
       const first = busy.interrupted ?? busy;
       if (first.turn < (this.interrupted ?? this).turn) this.interrupted = first;
-      first.activeTurn = Math.max(first.activeTurn, this.turn);
       this.isAnswer ||= this.previous?.handling === busy && !this.previous.isOfListener;
     } else {
       this.idlePlaces.add(place);
@@ -92,16 +95,14 @@ export class Handling {
   }
 
   /**
-   * The signals at which a consumer with this handling may be: the one that has woken it at its queue, and the later
-   * ones. Those of another listener count if the consumer has been active since. A trial judges the rest.
+   * The signals at which a consumer with this handling may be: the one that has woken it at its queue, and those whose
+   * listeners have run since, because they may have filled that queue.
    */
-  *backlog(): Generator<Handling> {
+  backlog(): Handling[] {
     const first = this.interrupted ?? this;
-    const path = namePath(first.wait);
-    yield first;
-    for (let it = first.next; it; it = it.next) {
-      if (!it.isAnswer && (namePath(it.wait) === path || it.turn <= first.activeTurn)) yield it;
-    }
+    const all = new Set([first]);
+    for (let it = first.wakeup; it; it = it.next) for (const handling of it.handlings) all.add(handling);
+    return [...all].sort((a, b) => a.turn - b.turn);
   }
 
   /** Code that another signal has woken does not poll. */
@@ -174,8 +175,7 @@ export class Listeners {
   #sleep?: Step;
   /** The number of signals that background code has received, by the name path of the wait. */
   readonly #received = new Map<string, number>();
-  /** The newest of those signals. */
-  #newest?: Handling;
+  #activity: Activity = { handlings: new Set() };
   /** The blocks in which a listener has received a signal. */
   readonly #listened = new WeakSet<Step>();
   readonly #endings = new Map<Step, Ending>();
@@ -236,7 +236,20 @@ export class Listeners {
     if (own?.isOfListener && isSignal) own.handling.renew();
     if (own && (own.isOfListener || !(isSignal || handling.follows(own)))) return own;
     const { task, isAnswer } = handling;
-    return { handling, isOfListener: !!task && !task.isMain && !isAnswer && !!runningStrand()?.descendsFrom(task) };
+    const isOfListener = !!task && !task.isMain && !isAnswer && !!runningStrand()?.descendsFrom(task);
+    if (!isOfListener && !(task?.isMain && handling.block === this.replay.root)) handling.wakeup ??= this.#activity;
+    return { handling, isOfListener };
+  }
+
+  onResume(suspension: Suspension): void {
+    const { delivered } = this;
+    const { cause, block } = suspension;
+    delivered?.onWake(suspension);
+    if (!cause) return;
+    const { handling, isOfListener } = cause;
+    const isReceiver = isOfListener || (handling.task?.isMain && block === handling.block && block.parent);
+    const isAtNextSignal = delivered?.turn === this.replay.turn && delivered.follows(cause);
+    if (isReceiver && !isAtNextSignal) this.#activity.handlings.add(handling);
   }
 
   onRequest(step: Step): void {
@@ -245,7 +258,6 @@ export class Listeners {
     step.isOfListener = !!cause?.isOfListener;
     step.strand = runningStrand();
     if (step.spec.kind === "await") this.#noteWait(step.key, step.spec.target!);
-    else if (cause && !cause.isOfListener) (cause.handling.interrupted ?? cause.handling).activeTurn = this.replay.turn;
     if (step.spec.kind === "value" && step.isNew && this.#isInHandler(step)) {
       step.spec.excerpt = HANDLER;
       this.replay.outbox.amend(step);
@@ -267,6 +279,7 @@ export class Listeners {
 
   onDelivery(step: Step, { error, payload }: StepRecord): void {
     this.delivered = step.handling;
+    if (this.#activity.handlings.size > 0) this.#activity = this.#activity.next = { handlings: new Set() };
     this.#sleep = SLEEPS.includes(step.spec.kind) && !isTimeLimit(step) ? step : undefined;
     if (step.spec.kind !== "await") step.handling?.add(step);
     if (error || iterationOf(step.key)) return;
@@ -281,10 +294,9 @@ export class Listeners {
       const newest = new Handling(key, parent!, taskOf(step), this.replay.turn, cause, place, work, takers);
       newest.receipts = this.#receiptsAfter(step, takers);
       this.delivered = newest;
+      this.#activity.handlings.add(newest);
       if (!taskOf(step)?.isMain) this.#listened.add(parent!);
       if (taskOf(step)?.isMain && parent === this.replay.root) return;
-      if (this.#newest) this.#newest.next = newest;
-      this.#newest = newest;
       this.#received.set(namePath(key), (this.#received.get(namePath(key)) ?? 0) + 1);
     }
   }
@@ -353,6 +365,16 @@ export class Listeners {
     if (step.block?.open.size) return [...step.block.open].some((inner) => this.isBusy(inner, ending));
     if (this.hasWaits(step) && !step.block) return true;
     return this.isInBackground(step, ending) && !this.#isPolling(step);
+  }
+
+  /** The open step of an endless poll that this signal has woken. */
+  pollOf(handling: Handling, { block }: Step): Step | undefined {
+    for (const step of block?.open ?? []) {
+      const isPoll = step.handling === handling && !step.isOfListener && this.#isPolling(step);
+      const poll = this.pollOf(handling, step) ?? (isPoll ? step : undefined);
+      if (poll) return poll;
+    }
+    return undefined;
   }
 
   #isPolling(step: Step): boolean {

@@ -5,6 +5,8 @@
 // consumer is at its empty queue, has nothing left to do after its wait, or has been given up.
 import { scope } from "../scope.js";
 import { type Work, workOf } from "./beneficiaries.js";
+import { isInSameLoop } from "./consumer-loops.js";
+import { namePath } from "./finished-blocks.js";
 import type { Cause, Handling, Origin } from "./listeners.js";
 import type { Observer } from "./promise-graph.js";
 import type { Replay } from "./replay.js";
@@ -49,7 +51,7 @@ export class UnhandledSignals implements Observer {
     if (!suspension) return;
     this.#suspensions.delete(promise);
     suspension.block.block?.suspensions.delete(suspension);
-    this.replay.listeners.delivered?.onWake(suspension);
+    this.replay.listeners.onResume(suspension);
   }
 
   /** Call it before the entry that ends the block. Code that was suspended after `lastTurn` may still go on. */
@@ -69,7 +71,8 @@ export class UnhandledSignals implements Observer {
     for (const signal of new Set(waits.flatMap(({ signals = [] }) => signals))) {
       waitingFor.set(signal, waitingCode(waits.filter(({ signals }) => signals?.includes(signal))));
     }
-    for (const { work, cause } of suspensions) {
+    for (const suspension of suspensions) {
+      const { work, cause } = suspension;
       const { handling, isOfListener } = cause!;
       if (givenUp.has(work) || isGivenUp(work, handling)) continue;
       const hasItem = !isOfListener && !!handling.interrupted;
@@ -83,11 +86,33 @@ export class UnhandledSignals implements Observer {
         for (const wait of unfinished.flatMap(({ takers }) => takers)) this.list(ending, wait);
         if (unfinished.length === 0) continue;
       }
-      for (const it of isOfListener ? [handling] : handling.backlog()) {
-        const isOwn = it !== handling && it.block === ending && it.task?.isMain;
-        if (!isOwn && it.block.chain().includes(ending)) for (const wait of it.takers) this.list(ending, wait);
-      }
+      const takers = isOfListener ? handling.takers : this.#backlog(handling, suspension, ending);
+      for (const wait of takers) this.list(ending, wait);
     }
+  }
+
+  /** Omits the signals of code outside the block, and those that its code or the consumer has waited for. */
+  #backlog(handling: Handling, { place, turn }: Suspension, ending: Step): string[] {
+    const first = handling.interrupted ?? handling;
+    const isOfSameWait = (it: Handling): boolean => namePath(it.wait) === namePath(first.wait);
+    let backlog = handling.backlog().filter((it) => it.block.chain().includes(ending));
+    const isOwn = (it: Handling): boolean =>
+      (it !== first && it.isAnswer) || (it !== handling && it.block === ending && !!it.task?.isMain);
+    const poll = this.replay.listeners.pollOf(handling, ending);
+    const isGatedPoll = poll && ![...handling.idlePlaces].some((it) => isInSameLoop(it, place));
+    if (isGatedPoll || (handling.isAnswer && isOwn(first))) {
+      // A poll or a listener behind a gate may have no queue, so other signals count only up to its last step.
+      const lastTurn = poll?.turn ?? turn;
+      backlog = backlog.filter((it) => it.turn >= first.turn && (isOfSameWait(it) || it.turn <= lastTurn));
+    }
+    // The result of a race or a scope has the takers of the waits in it.
+    const ownTakers = new Set(backlog.filter(isOwn).flatMap(({ takers }) => takers));
+    return backlog
+      .filter((it) => !isOwn(it))
+      .flatMap((it) => {
+        const round = it.receipts.flatMap(({ takers }) => takers).filter((wait) => !ownTakers.has(wait));
+        return isOfSameWait(it) ? [...round, ...it.takers] : round;
+      });
   }
 
   /** A wait that began for an earlier signal, or for none, is like a lock to the handler of a later one. */

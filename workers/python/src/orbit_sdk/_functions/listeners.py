@@ -23,7 +23,7 @@ from .names import blocks_around, is_internal, name_path
 from .step import Request, step_of
 from .task import Task, current_task
 from .unfinished import unfinished_waits
-from .wakeups import Wakeup, is_at_queue, place_of, queue_of
+from .wakeups import Activity, Wakeup, is_at_queue, place_of, queue_of
 
 if TYPE_CHECKING:
     from .replay import Replay
@@ -56,8 +56,6 @@ class Handling:
     signals: set[str]
     # The earlier signals of its listener that were still being handled when this one arrived.
     earlier: list[Handling] = field(default_factory=list)
-    # The handling of the next signal, whichever code has received it.
-    later: Handling | None = field(default=None, repr=False)
     # True once its listener has waited again for this signal, or for an earlier one.
     is_over: bool = False
     # The body of a scope, if it has awaited a task that has only fetched the signal.
@@ -123,7 +121,7 @@ class Listeners:
         self._is_signal = False
         # The task that has requested the newest result.
         self._requester: Task | None = None
-        self._newest: Handling | None = None
+        self._activity = Activity()
         # The number of signals that background code has received, by the name path of the wait.
         self._received: Counter[str] = Counter()
         self._endings: dict[Scope, Ending] = {}
@@ -167,8 +165,6 @@ class Listeners:
             self._note_wait(request.key, request.spec)
         elif request.handling:
             request.handling.add(request)
-            for wakeup in (it.wakeup for it in request.lineage() if it.wakeup):
-                wakeup.active_turn = self._replay.turn
             if request.kind == "value" and self._is_in_handler(request.handling, request.task):
                 request.spec["excerpt"] = HANDLER
 
@@ -181,6 +177,9 @@ class Listeners:
     def note_delivery(self, request: Request, result: pb.FunctionStep) -> None:
         self._delivered, self._is_signal = request.handling, False
         self._requester = request.task
+        if self._activity.handlings:
+            self._activity.later = Activity()
+            self._activity = self._activity.later
         taken = self._taken.pop(request.key, {}).values()
         if result.HasField("error_code") or request.kind == "iteration":
             return
@@ -218,14 +217,19 @@ class Listeners:
         new = Handling(wait, request.scope, request.task, self._replay.turn + 1, previous, keys, signals)
         if previous and not previous.is_over and previous.is_owned_by(request.task):
             new.earlier = previous.round
-        if self._newest:
-            self._newest.later = new
-        self._newest = new
+        self._activity.handlings.append(new)
         return new
 
     def _note_resume(self, task: Task) -> None:
-        """A task takes over the handling of the result that wakes it, unless it is in the middle of another."""
         self._replay.pending.note_resume(task)
+        self._take_over(task)
+        active = self._activity.handlings
+        for handling in (task.interrupted, task.handling):
+            if handling and any(it is handling.task for it in task.lineage()):
+                active += [it for it in handling.round if it not in active]
+
+    def _take_over(self, task: Task) -> None:
+        """A task takes over the handling of the result that wakes it, unless it is in the middle of another."""
         own, new = task.handling, self._delivered
         if task.awaits_lock:
             task.awaits_lock, task.lock_turn = False, self._replay.turn
@@ -260,9 +264,7 @@ class Listeners:
         if is_own_result or is_handler or task.created_turn == self._replay.turn:
             return
         if not wakeup or wakeup.is_idle(task) or not wakeup.is_in_loop(task):
-            task.wakeup = Wakeup(handling, place_of(task), queue_of(task))
-        else:
-            wakeup.active_turn = self._replay.turn
+            task.wakeup = Wakeup(handling, place_of(task), queue_of(task), self._activity)
 
     @property
     def _current(self) -> Handling | None:
@@ -318,7 +320,8 @@ class Listeners:
                 return False
             self._report_polls(scope)
             if entry := self._endings[scope].entry():
-                replay.end(scope, entry, list(unfinished_waits(replay, scope, partial(self._is_handler, scope))))
+                waits = unfinished_waits(replay, scope, partial(self._is_handler, scope), self._is_polling)
+                replay.end(scope, entry, list(waits))
         del self._endings[scope]
         return True
 

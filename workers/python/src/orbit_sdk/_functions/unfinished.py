@@ -5,7 +5,7 @@ a wait for a signal that it has received, it waits for another signal and has no
 that is back where it gets its work. Nor does a task count that the code has given up.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from .captured import frames_of
@@ -21,7 +21,9 @@ if TYPE_CHECKING:
     from .replay import Replay
 
 
-def unfinished_waits(replay: Replay, scope: Scope, is_in_background: Callable[[Task], bool]) -> Iterator[str]:
+def unfinished_waits(
+    replay: Replay, scope: Scope, is_in_background: Callable[[Task], bool], is_polling: Callable[[Request], bool]
+) -> Iterator[str]:
     """The keys of the waits that have taken those signals."""
     tasks = list(_tasks_in(replay, scope))
     if not (handlers := list(filter(is_in_background, tasks))):
@@ -43,7 +45,12 @@ def unfinished_waits(replay: Replay, scope: Scope, is_in_background: Callable[[T
             yield from (key for it in handling.round for key in it.keys)
         # In the middle of an item, a consumer can look like an idle listener, or be where a later signal has woken it.
         if (wakeup := task.wakeup) and not wakeup.is_idle(task) and (task not in idle or wakeup.is_in_loop(task)):
-            yield from _backlog(task, wakeup, scope)
+            steps = [it for it in replay.open.values() if task in it.lineage()]
+            is_poll = any(map(is_polling, steps))
+            is_gated_poll = is_poll and not is_at_queue(wakeup.place) and not wakeup.is_in_loop(task)
+            is_gated_listener = task in idle and _is_of_body(wakeup.handling, scope)
+            backlog = _gate_backlog(wakeup, steps) if is_gated_poll or is_gated_listener else wakeup.backlog()
+            yield from _listed_keys(task, wakeup.handling, backlog, scope)
 
 
 def _tasks_in(replay: Replay, scope: Scope) -> Iterator[Task]:
@@ -58,12 +65,27 @@ def _has_lost_for(task: Task, handling: Handling) -> bool:
     return task.is_abandoned and not (handling.task and task in handling.task.lineage())
 
 
-def _backlog(task: Task, wakeup: Wakeup, ending: Scope) -> Iterator[str]:
-    """Omits the signals of code outside the scope, and those that its body has waited for."""
-    for it in wakeup.backlog(task):
-        receiver = it.main_task or it.task
-        if ending in it.scope.chain() and not (receiver and receiver.is_main and receiver.scope is ending):
-            yield from it.keys
+def _gate_backlog(wakeup: Wakeup, open_steps: list[Request]) -> list[Handling]:
+    """Code behind a gate may have no queue, so the signals of other listeners count only up to its last step."""
+    first = wakeup.handling
+    last_turn = max((it.turn for it in open_steps), default=0)
+    return [it for it in wakeup.backlog() if first.turn <= it.turn and (it.wait == first.wait or it.turn <= last_turn)]
+
+
+def _listed_keys(task: Task, first: Handling, handlings: Iterable[Handling], ending: Scope) -> Iterator[str]:
+    """Omits the signals of code outside the scope, and those that its body or the consumer has waited for."""
+    backlog = [it for it in dict.fromkeys(handlings) if ending in it.scope.chain()]
+    own = {it for it in backlog if it.task is task or _is_of_body(it, ending)}
+    # The result of a race or a scope has the keys of the waits in it.
+    own_keys = {key for it in own for key in it.keys}
+    for it in backlog:
+        if it not in own:
+            yield from (key for key in it.keys if it.wait == first.wait or key not in own_keys)
+
+
+def _is_of_body(handling: Handling, scope: Scope) -> bool:
+    receiver = handling.main_task or handling.task
+    return bool(receiver and receiver.is_main and receiver.scope is scope)
 
 
 class _WaitGraph:

@@ -1,12 +1,13 @@
 """Follows a consumer from the signal that wakes it until it is idle again.
 
 A consumer is idle when it is back where that signal has woken it. Signals that wake it anywhere else, and those that
-it waits for itself, are part of its current item. Until it is idle, it may be at any signal of its backlog.
+it waits for itself, are part of its current item. Until it is idle, it may be at any signal of its backlog:
+those whose listeners have run since it was last idle, because they may have filled its queue.
 """
 
 import asyncio
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from types import CodeType
 from typing import TYPE_CHECKING
 
@@ -34,6 +35,14 @@ def queue_of(task: Task) -> object:
     return frames[-1].f_locals["self"] if frames and frames[-1].f_code is asyncio.Queue.get.__code__ else None
 
 
+@dataclass(eq=False)
+class Activity:
+    """The signals whose listeners have run in one turn. The list leads forward, so only a wakeup retains it."""
+
+    handlings: list[Handling] = field(default_factory=list)
+    later: Activity | None = field(default=None, repr=False)
+
+
 @dataclass
 class Wakeup:
     """The first signal whose handler has woken a task since that was last idle."""
@@ -41,8 +50,7 @@ class Wakeup:
     handling: Handling
     place: Place
     queue: object
-    # The last turn in which the task was woken or has begun a step. It may have taken a further item then.
-    active_turn: int = 0
+    activity: Activity
 
     def is_idle(self, task: Task) -> bool:
         """A second queue, like any other condition, is a wait in the middle of an item."""
@@ -65,13 +73,9 @@ class Wakeup:
                 break
         return False
 
-    def backlog(self, task: Task) -> Iterator[Handling]:
-        """Its signal, and the later ones that may be in the same queue.
-
-        Those of another listener count if the task has been active since. A trial judges the rest.
-        """
-        it: Handling | None = self.handling
+    def backlog(self) -> Iterator[Handling]:
+        yield self.handling
+        it: Activity | None = self.activity
         while it:
-            if it.task is not task and (it.wait == self.handling.wait or it.turn <= self.active_turn):
-                yield it
+            yield from it.handlings
             it = it.later
