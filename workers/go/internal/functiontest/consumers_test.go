@@ -268,8 +268,8 @@ func TestAStoppedConsumerListsTheSignalsOfOtherListeners(t *testing.T) {
 	}
 }
 
-func TestAnEndlessPollListsNoSetting(t *testing.T) {
-	for starter, listed := range map[string][]string{"listener": {"start@1"}, "main": nil} {
+func TestAnEndlessPollListsASettingOnlyIfAListenerHasWokenIt(t *testing.T) {
+	for starter, listed := range map[string][]string{"listener": {"set@1", "start@1"}, "main": nil} {
 		endings(t, starter, func(x *fixture, launch func(code) run, path string) {
 			r := launch(func(f *flow, _ int) (int, error) {
 				isStarted := false
@@ -298,24 +298,38 @@ func TestAnEndlessPollListsNoSetting(t *testing.T) {
 	}
 }
 
-func TestAnIdleConsumerBehindAGateListsNoItem(t *testing.T) {
-	endings(t, "Go", func(x *fixture, launch func(code) run, path string) {
-		r := launch(func(f *flow, _ int) (int, error) {
-			isOpen := false
-			q := &transfers{fixture: x, between: func(*flow, int) {}}
-			q.listen(f, "add", note)
-			on(f, "open", other, func(*flow, int) { isOpen = true })
-			orbit.Go(f, func(f *flow) (int, error) {
-				f.WaitUntil(func() bool { return isOpen })
-				return q.consume(f)
+func TestAConsumerThatLoopsInItsFirstItemListsTheSignalsOfOtherListeners(t *testing.T) {
+	loops := map[string]func(f *flow, round int){
+		"poll":      func(f *flow, _ int) { f.Sleep("pause", time.Millisecond).Get() },
+		"condition": func(f *flow, round int) { f.WaitUntil(func() bool { return round < 2 }) },
+	}
+	for name, wait := range loops {
+		endings(t, name, func(x *fixture, launch func(code) run, path string) {
+			r := launch(func(f *flow, _ int) (int, error) {
+				q := &transfers{fixture: x}
+				q.between = func(f *flow, n int) {
+					for round := 0; ; round++ {
+						if round == 2 {
+							f.Publish("stuck", n)
+						}
+						wait(f, round)
+					}
+				}
+				q.listen(f, "add", note)
+				on(f, "import", other, func(f *flow, n int) {
+					f.Publish("imported", n)
+					q.queue = append(q.queue, n)
+				})
+				orbit.Go(f, q.consume)
+				return orbit.Wait(f, "close", proceed).Get()
 			})
-			return orbit.Wait(f, "close", proceed).Get()
+			r.send("note", 1)
+			r.await("StepAdded", "stuck@1")
+			r.send("other", 2)
+			r.await("StepAdded", "import@2")
+			r.closeAndWant(path, "add@1", "import@1")
 		})
-		r.send("other", 0)
-		r.send("note", 1, 2)
-		r.await("StepSucceeded", "credit@2")
-		r.closeAndWant(path, "open@1")
-	})
+	}
 }
 
 func TestAConsumerIsIdleAfterItsApproval(t *testing.T) {

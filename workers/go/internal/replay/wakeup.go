@@ -32,14 +32,6 @@ type wakeup struct {
 	previous *handling
 	// passed is the length of the receipt log when the code last found the condition true without blocking.
 	passed int
-	// visits counts the later calls of WaitUntil, by place. isInLaterLoop means that the newest has repeated one.
-	visits        map[place]int
-	isInLaterLoop bool
-}
-
-func (w *wakeup) visit(at place) {
-	w.visits[at]++
-	w.isInLaterLoop = w.visits[at] > 1
 }
 
 // consumer is the part of a coroutine that the next iteration of a repeat continues.
@@ -99,7 +91,7 @@ func (co *coroutine) onPass(at place) {
 	log := co.replay.receiptLog
 	for owner := co; owner != nil; owner = owner.parent {
 		for _, w := range owner.wakeups {
-			if w.visit(at); w.place == at {
+			if w.place == at {
 				w.passed = len(log)
 			}
 		}
@@ -120,9 +112,6 @@ func (co *coroutine) onPass(at place) {
 func (co *coroutine) onBlock(at place) {
 	co.replay.noteCauses(co)
 	for owner := co; owner != nil; owner = owner.parent {
-		for _, w := range owner.wakeups {
-			w.visit(at)
-		}
 		index := slices.IndexFunc(owner.wakeups, func(w *wakeup) bool { return w.place == at })
 		if index < 0 {
 			continue
@@ -192,10 +181,7 @@ func (co *coroutine) takeOn(at place, receipts []*receipt, idleTurn int) {
 	} else if len(receipts) == 0 || len(own) > len(co.receipts) {
 		return
 	}
-	w := &wakeup{
-		place: at, receipts: receipts, turn: co.replay.turn, idleTurn: idleTurn, previous: co.handling,
-		visits: map[place]int{},
-	}
+	w := &wakeup{place: at, receipts: receipts, turn: co.replay.turn, idleTurn: idleTurn, previous: co.handling}
 	co.wakeups, co.replay.hasWakeups = append(slices.Clip(co.wakeups), w), true
 	co.hasSlept = co.hasSlept && !w.isInBackground()
 	if newest := receipts[len(receipts)-1]; newest.isInBackground() || !co.hasOwnWork() {
@@ -206,11 +192,10 @@ func (co *coroutine) takeOn(at place, receipts []*receipt, idleTurn int) {
 // withBacklog returns the signals of a wakeup, and those that may be in the same queue. A listener's own effects prove
 // nothing, because it may check or confirm an item that it queues.
 //
-// Code that a gate has let into a poll or another loop is not in the middle of an item. Nor is code whose own signal
-// the end does not list. There, the signals of another listener count only if it has taken a further item since.
+// If the end lists none of the wakeup's own signals, those of another listener count only if the consumer has taken a
+// further item since.
 func (w *wakeup) withBacklog(co *coroutine, isListed func(*receipt) bool) []*receipt {
-	isGate := w.passed == 0 && (w.isInLaterLoop || co.block.hasPoll(co.handling))
-	isInItem := !isGate && slices.ContainsFunc(w.receipts, isListed)
+	isInItem := slices.ContainsFunc(w.receipts, isListed)
 	first := slices.MinFunc(w.receipts, func(a, b *receipt) int { return a.index - b.index })
 	return slices.Concat(w.receipts, filter(co.replay.receiptLog, func(other *receipt) bool {
 		isOfSameListener := slices.ContainsFunc(w.receipts, func(it *receipt) bool {
@@ -220,13 +205,6 @@ func (w *wakeup) withBacklog(co *coroutine, isListed func(*receipt) bool) []*rec
 		mayBeQueued := isInItem && other.activeTurn >= w.idleTurn || isLater && other.index < w.passed
 		return isLater && isOfSameListener || mayBeQueued && other.isInBackground() && other.receiver != co
 	}))
-}
-
-// hasPoll is true if the block has an open step of this handling that repeats a sleep, or counts as an endless poll.
-func (s *Step) hasPoll(h *handling) bool {
-	return h != nil && s.block != nil && slices.ContainsFunc(s.block.open.sorted(), func(step *Step) bool {
-		return step.handling == h && (h.sleeps[namePath(step.key)] > 0 || h.isEndless(step)) || step.hasPoll(h)
-	})
 }
 
 // filter returns a new slice with the matching items.
