@@ -53,7 +53,7 @@ class Observation:
     """The signals that have set a variable before the code has read it."""
     redelivered_signals: list[int] = field(default_factory=list)
     """The signals that have gone back to the buffer after a listener has received them."""
-    listed_signals: list[int] = field(default_factory=list)
+    listed_signals: list[Any] = field(default_factory=list)
     """The signals that the SDK has reported as unhandled."""
     doubled_signals: list[int] = field(default_factory=list)
     """The listed signals that have also gone back to the buffer."""

@@ -218,7 +218,7 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     used = {payload for _, payload in _received(expected, seen)} | set(seen.read_signals)
     backlogs = list(_backlogs(expected, seen))
     used |= {payload for payloads, taken in backlogs for payload in payloads[:taken]}
-    received = used | set(seen.listed_signals)
+    received = used | {payload for payload in seen.listed_signals if isinstance(payload, int)}
     # If the code has taken one entry and ignored its payload, the others look like repetitions of it.
     received |= {payload for payloads, taken in backlogs if taken == 1 for payload in payloads}
     # A late signal of a tally may only repeat an earlier one.

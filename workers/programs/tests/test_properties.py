@@ -109,6 +109,12 @@ def test_signal_of_background_code_is_listed_if_and_only_if_it_has_had_no_effect
     assert verdicts("batch", replace(unused, reports=[("0/1.0", 5000)])) == [set(), {Kind.NEEDLESS_ITEM}]
 
 
+def test_listed_malformed_signal_counts_once():
+    payload = {"due": "tomorrow"}
+    seen = completed(1, accepted_signals=1, consumed_signals=[(1, payload)], listed_signals=[payload])
+    assert not kinds(program(statement("stall", 1)), seen)
+
+
 def test_listed_signal_does_not_reach_a_later_wait():
     code = program(statement("stall", 1))
     seen = completed(1, accepted_signals=1, consumed_signals=[(1, 5000)], listed_signals=[5000])
