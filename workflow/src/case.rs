@@ -17,6 +17,7 @@
 //! - `world`, `simulated_run`: the queue, the executions and each run's scheduled actions
 //! - `effects`, `outbox`, `worker`: timers, messages and mock workers; `next_version`: the next run's version
 //! - `function`, `function_worker`: the code of durable functions, and the messages to its process
+//! - `replay`: the second run of a case, which replays that code at every result
 //! - `script`, `rejection`: client requests and their responses; `correlation`: signals that are sent by key
 //! - `operator`: redrives, reruns and migrations
 //! - `compare`, `waiting`, `report`: the comparison with the expectations, and its report
@@ -43,6 +44,7 @@ mod next_version;
 mod operator;
 mod outbox;
 mod rejection;
+mod replay;
 mod report;
 mod request;
 mod scalar;

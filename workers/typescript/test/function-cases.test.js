@@ -31,6 +31,14 @@ test("a replay cancels a loser at the same point if its rival is unrecorded", as
   });
 });
 
+test("a case may stop a scope that has stored the signal of a finished block", async () => {
+  await runCase(trial, {
+    workflow: "basket",
+    signals: [{ at: "1s", name: "left", payload: 7 }],
+    expect: { status: "completed", output: [7], excludes: ["SignalReturned"] },
+  });
+});
+
 test("a failed step compensates the one before it", async () => {
   await runCase(trial, {
     input: { cents: 5 },

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::Checks;
 use super::function_worker::{CodeResult, Coroutine, FunctionWorker};
 use super::report::Difference;
 use super::simulated_run::{Cause, Offer, RunIndex};
@@ -13,7 +12,6 @@ use crate::command::release::ReleaseNext;
 use crate::command::update_function::UpdateFunction;
 use crate::command::{DispatchTask, Fail, Token};
 use crate::definition::function::ACTIVATION_SUFFIX;
-use crate::event::working::{Event, Recorded};
 use crate::event::{Queue, Seq};
 use crate::function::is_activation;
 use crate::key::{self, Key};
@@ -131,45 +129,4 @@ impl World<'_> {
             }
         })
     }
-
-    /// Runs the case again, but replays the code from the top at every result. Returns the first difference.
-    pub(super) fn replay_difference(&self) -> Option<Difference> {
-        if self.case.workers.is_empty() || self.stopped {
-            return None;
-        }
-        let mut replayed = World::new(self.case, self.definitions, Checks::Expectations);
-        replayed.replays_code = true;
-        replayed.run();
-        if replayed.stopped {
-            return replayed.differences.pop();
-        }
-        let differences = self.runs.iter().zip(&replayed.runs).filter_map(|(first, second)| {
-            let length = first.history.len().max(second.history.len());
-            let mut pairs = (0..length).map(|index| (first.history.get(index), second.history.get(index)));
-            let (before, after) = pairs.find(|(before, after)| !is_same(*before, *after))?;
-            let at_ms = before.into_iter().chain(after).map(|recorded| recorded.timestamp_ms).min();
-            let what = format!("a replay of the code of {}", first.run.execution_id());
-            Some((at_ms, Difference::new(what, describe(before), describe(after))))
-        });
-        differences.min_by_key(|(at_ms, _)| *at_ms).map(|(_, difference)| difference)
-    }
-}
-
-/// The message of a bug is not compared, because it may contain an address or a stack.
-fn is_same(before: Option<&Recorded>, after: Option<&Recorded>) -> bool {
-    before.zip(after).is_some_and(|(before, after)| match before.event {
-        Event::StepAttemptFailed(_) | Event::StepSuspended(_) => before.event.to_string() == after.event.to_string(),
-        _ => before.event == after.event,
-    })
-}
-
-fn describe(recorded: Option<&Recorded>) -> String {
-    let Some(Recorded { event, .. }) = recorded else { return "no further event".to_owned() };
-    let values = match event {
-        Event::StepAttemptFailed(failed) => failed.error.message.clone(),
-        Event::StepAdded(added) => added.spec.to_string(),
-        Event::StepClosing(closing) => closing.output.as_ref().map(ToString::to_string).unwrap_or_default(),
-        _ => super::report::values(event),
-    };
-    format!("{event} {values:.1000}").trim_end().to_owned()
 }

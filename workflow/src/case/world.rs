@@ -11,6 +11,7 @@ use super::next_version::NextVersions;
 use super::operator::Recovered;
 use super::outbox::OutboxMessage;
 use super::rejection::Rejection;
+use super::replay::Comparison;
 use super::report::{self, Difference, TimelineEvent};
 use super::script::Step;
 use super::simulated_run::{Cause, Offer, RunIndex, SimulatedRun};
@@ -418,6 +419,10 @@ impl<'c> World<'c> {
 pub fn run_case(case: &Case, definitions: &[Arc<LoadedDefinition>], checks: Checks) -> report::Report {
     let mut world = World::new(case, definitions, checks);
     world.run();
-    world.differences.extend(world.replay_difference());
+    match world.compare_with_replay() {
+        Comparison::Equal => {}
+        Comparison::Different(difference) => world.differences.push(difference),
+        Comparison::Incomplete { note } => world.notes.push(note),
+    }
     super::compare::compare(case, world)
 }

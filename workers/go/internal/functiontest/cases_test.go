@@ -47,6 +47,25 @@ func TestACaseFindsCodeThatDiffersInAReplay(t *testing.T) {
 	contains(t, failed.errors, "a replay of the code")
 }
 
+func TestACaseMayStopAScopeWhoseFinishedBlockHasASignal(t *testing.T) {
+	x := newFixture(t)
+	worker, _ := x.build(func(f *flow, _ int) (int, error) {
+		scope := orbit.Scope(f, "order", func(f *flow) (int, error) {
+			pay := x.do(f, "pay").Start()
+			orbit.Scope(f, "inner", func(f *flow) (int, error) { return orbit.Wait(f, "item", note).Get() }).Get()
+			pay.Get()
+			_, err := f.Sleep("day", 24*time.Hour).Get()
+			return 0, err
+		}).Start()
+		f.Sleep("limit", time.Minute).Get()
+		scope.Cancel()
+		return x.do(f, "close").Get()
+	})
+	cases := `[{name: keeps, input: 1, mocks: {%s.pay: {output: 1, after: 2s}}, ` +
+		`signals: [{at: 1s, name: %s, payload: 7}], expect: {status: completed, excludes: [SignalReturned]}}]`
+	orbittest.RunCases(t, worker, x.name, fmt.Sprintf(cases, x.name, "note"))
+}
+
 func TestExploreFindsAMissingCompensation(t *testing.T) {
 	x, failed := newFixture(t), &recorder{TB: t}
 	worker, _ := x.build(func(f *flow, _ int) (int, error) {

@@ -29,6 +29,18 @@ worker.function("rivals", { version, uses: [left, right] }, async (_, ctx) => {
   return [first, (await race).value];
 });
 
+worker.function("basket", { version, uses: [left] }, async (_, ctx) => {
+  const items = [];
+  const filling = ctx.scope("fill", async () => {
+    items.push(await ctx.scope("next", () => ctx.waitForSignal("item", left)));
+    await ctx.sleep("day", "1d");
+  });
+  await ctx.sleep("limit", "1m");
+  filling.cancel();
+  await ctx.sleep("rest", "1m");
+  return items;
+});
+
 worker.function("trial", { version, uses: [refund, quit] }, async ({ cents }, ctx) => {
   const { winner } = await ctx.race("period", {
     over: () => ctx.sleep("wait", "30d"),

@@ -1,6 +1,7 @@
 //! The code of a function has raised an unexpected error, or broken a rule.
 
 use super::{Check, Violation};
+use crate::case::replay::Comparison;
 use crate::case::simulated_run::RunIndex;
 use crate::case::world::World;
 use crate::event::working::Event;
@@ -26,7 +27,7 @@ pub(super) fn check<'w>(world: &'w World<'_>) -> impl Iterator<Item = Violation<
 
 /// A violation if the code takes another course when it is replayed.
 pub(in crate::case) fn unstable_replay<'w>(world: &'w World<'_>) -> Option<Violation<'w>> {
-    let difference = world.replay_difference()?;
+    let Comparison::Different(difference) = world.compare_with_replay() else { return None };
     Some(Violation {
         check: Check::FunctionError,
         is_error: true,
