@@ -248,6 +248,8 @@ impl Chunk<'_> {
             }
             Command::Migrate(migrate) => {
                 let response = shard.migrate(id, migrate.clone()).await;
+                let warnings = response.iter().flat_map(|response| &response.warnings);
+                findings.warnings.extend(warnings.map(|warning| warning.message.clone()));
                 response.map(|response| (response.outcome == "refused").then_some(response))
             }
         };

@@ -173,6 +173,43 @@ fn migration_warns_if_it_makes_a_waiting_redrive_start_a_new_child() {
     assert_eq!(shop.succeed("charge")["execution_id"], "o.bill:a2.pay");
 }
 
+/// Migrates `o` to a version whose child step has these options, and returns the warnings.
+fn migrate_step(shop: &Shop, version: &str, options: &str) -> Value {
+    shop.node.deploy(&parent("order", "bill", options).replacen("1.0.0", version, 1));
+    shop.post("executions/o/migrate", json!({"version": version}))["warnings"].take()
+}
+
+#[test]
+fn migration_warns_if_it_adds_a_retry_to_a_waiting_redrive() {
+    let warnings = migrate_step(&waiting_redrive("", ""), "2.0.0", "retry: {max_attempts: 2}");
+    assert_says(warnings, "if child o.bill fails again, `retry` repeats its work");
+}
+
+#[test]
+fn migration_warns_if_an_unchanged_step_gives_a_waiting_redrive_another_input() {
+    let shop = waiting_redrive("", "");
+    let input = r#"input: '${execution.version == "3.0.0" ? {"new": true} : {}}'"#;
+    assert_eq!(migrate_step(&shop, "2.0.0", input), json!([]));
+    assert_says(migrate_step(&shop, "3.0.0", input), "work of o.bill.pay that was not undone runs again");
+}
+
+#[test]
+fn migration_announces_no_repeat_for_an_input_that_cannot_be_evaluated() {
+    let shop = waiting_redrive("", "");
+    assert_eq!(migrate_step(&shop, "2.0.0", "input: '${input.missing + 1}'"), json!([]));
+    shop.run("limit set hold --workflow order --concurrency 1");
+    assert_eq!(shop.ends("o", "FAILED")["error"]["code"], "EXPRESSION_ERROR");
+}
+
+#[test]
+fn batch_keeps_the_warnings_of_a_migration() {
+    let shop = waiting_redrive("", "");
+    shop.node.deploy(&(parent("order", "bill", "").replacen("1.0.0", "2.0.0", 1) + "timeout: 1d"));
+    for warnings in migration_warnings(&shop, "2.0.0") {
+        assert_says(warnings, "the run keeps its timeout");
+    }
+}
+
 #[test]
 fn migration_warns_if_it_makes_a_waiting_redrive_start_a_new_grandchild() {
     let shop = waiting_redrive("", "");

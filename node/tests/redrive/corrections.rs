@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Shop, assert_says, document};
+use super::{Shop, assert_says, document, eventually};
 
 const ORDER: &str = "input: {type: object, properties: {cents: {type: integer}, zip: {type: string}, note: {}}}
 steps:
@@ -140,4 +140,69 @@ fn correction_changes_no_suspended_refund_and_repeats_no_charge_of_a_child() {
     shop.fail("mail");
     shop.ends("p", "FAILED");
     assert_says(shop.send("executions/p/redrive", json!({"input": {"a": 1}})).text(), "child p.c would start again");
+}
+
+/// A paused order `o` with two suspended steps. `first` has the given action, and reads the input's `cents`.
+fn paused_order(action: &str, fail_first: impl FnOnce(&Shop)) -> Shop {
+    let steps = format!(
+        "on_failure: suspend
+steps:
+  - {{id: first, {action}, input: {{cents: '${{input.cents}}'}}}}
+  - {{id: go, await: {{signal: go}}}}
+  - {{id: second, task: t, after: [go], input: '${{input.zip}}'}}"
+    );
+    let shop = Shop::new(&[&document("child", super::CHARGE_AND_MAIL), &document("order", &steps)]);
+    shop.post("executions", json!({"workflow": "order", "execution_id": "o", "input": input(100, "old")}));
+    fail_first(&shop);
+    shop.run("signal o go");
+    shop.fail("second");
+    let preview = json!({"action": "redrive", "steps": ["first", "second"]});
+    eventually("both failures", || (shop.send("executions/o/preview", preview.clone()).status == 200).then_some(()));
+    shop.run("pause o");
+    shop
+}
+
+fn correct_second(shop: &Shop, cents: u32) -> String {
+    shop.send("executions/o/redrive", json!({"steps": ["second"], "input": input(cents, "new")})).text().to_owned()
+}
+
+fn fail_child(shop: &Shop) {
+    shop.succeed("charge");
+    shop.fail("mail");
+}
+
+#[test]
+fn correction_repeats_no_charge_of_a_child_whose_redrive_waits() {
+    let shop = paused_order(&super::calls("child"), fail_child);
+    shop.run("redrive o --step first");
+    assert_says(correct_second(&shop, 5), "child o.first would start again");
+    assert!(!correct_second(&shop, 100).contains("warning"));
+    shop.run("resume o");
+    let mut steps = [(); 2].map(|()| shop.complete(shop.poll())["step_id"].to_string());
+    steps.sort();
+    assert_eq!(steps, [r#""mail""#, r#""second""#]);
+    shop.ends("o", "COMPLETED");
+    shop.verify();
+}
+
+#[test]
+fn correction_keeps_the_input_of_an_unknown_outcome_whose_redrive_waits() {
+    let shop = paused_order("task: t, retry: {max_attempts: 1}", |shop| {
+        let token = shop.take("first")["token"].take();
+        shop.post("tasks/fail", json!({"token": token, "error_code": "DOWN", "retryable": false, "unknown": true}));
+    });
+    shop.run("redrive o --step first");
+    assert_says(correct_second(&shop, 5), "`first` may have taken effect");
+}
+
+#[test]
+fn correction_says_that_another_suspended_step_gets_the_new_input() {
+    let shop = paused_order("task: t", |shop| drop(shop.fail("first")));
+    let response = correct_second(&shop, 5);
+    assert_says(&response, "these suspended steps get the new values at their next redrive: `first`");
+    assert!(!response.contains("keep values"), "{response}");
+    shop.run("resume o");
+    shop.succeed("second");
+    shop.run("redrive o");
+    assert_eq!(shop.succeed("first")["input"], json!({"cents": 5}));
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use super::redrive::{opens_new_attempt, retried};
+use super::redrive::{awaiting_retry, opens_new_attempt, retried};
 use super::redrive_options::RedriveOptions;
 use super::run::Run;
 use super::{BATCH_BYTES_MAX, BATCH_EVENTS_MAX};
@@ -32,7 +32,7 @@ pub(super) struct CorrectionCheck<'a> {
 impl<'a> CorrectionCheck<'a> {
     /// `events` are those of the redrive.
     pub(super) fn new(run: &'a Run, facts: Facts<'a>, events: &'a [Event]) -> Self {
-        Self { run, facts, retried: retried(events).map(|key| &**key).collect() }
+        Self { run, facts, retried: retried(events).chain(awaiting_retry(facts.state)).map(|key| &**key).collect() }
     }
 
     /// # Errors

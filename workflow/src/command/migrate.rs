@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::correction::CorrectionCheck;
-use super::recovery::{AffectedWork, Recovery, unnamed_units};
-use super::redrive::unsafe_retry;
+use super::recovery::{AffectedWork, Recovery, unmoved_children, unnamed_units};
+use super::redrive::{awaiting_retry, retried, unsafe_retry};
 use super::redrive_options::RedriveOptions;
 use super::{Command, CommandContext, Refusal};
 use crate::collect::CollectTree;
@@ -68,8 +68,11 @@ impl Migrate {
         let evaluated = facts.revised_steps(&revised);
         let mut uncorrected = Vec::new();
         let mut events = recovery.map(|recovery| recovery.events(&facts, &evaluated)).transpose()?.unwrap_or_default();
-        if let Some(step) = unsafe_retry(&facts, &evaluated, &events) {
+        let changes_calls = definition.hash != run.definition.hash || options.input.is_some();
+        if let Some(step) = unsafe_retry(&facts, &evaluated, retried(&events)) {
             check.refuse_step(&step, "may have taken effect, and its input would change; resolve or fail it");
+        } else if changes_calls && let Some(step) = unsafe_retry(&facts, &evaluated, awaiting_retry(facts.state)) {
+            check.refuse_step(&step, "may have taken effect, and would be retried with another input");
         } else if facts.new_input.is_some() {
             match CorrectionCheck::new(run, facts, &events).run(&options, &changes) {
                 Ok(correction) => {
@@ -92,7 +95,9 @@ impl Migrate {
             Some(Recovery::Redrive(redrive) | Recovery::RedriveWith(redrive, _)) => redrive.steps.clone(),
             _ => None,
         };
-        let Plan { check, revised, events, input, items, uncorrected } =
+        let moves_for_parent =
+            matches!(self.recovery, Some(Recovery::ByParent(_))) && definition.hash != run.definition.hash;
+        let Plan { check, revised, events, input, items, mut uncorrected } =
             self.plan(run, now_ms).map_err(|refusal| match refusal {
                 Refusal::NotRedrivable(reason) => reason.to_owned(),
                 other => other.to_string(),
@@ -105,7 +110,10 @@ impl Migrate {
                 let revised = facts.revised_steps(&revised);
                 let unnamed = named.map(|named| unnamed_units(&named, &events)).unwrap_or_default();
                 let mut affected = AffectedWork::of_events(&facts, run.keys.rules, &revised, &events);
-                affected.add_waiting_children(&facts, &check.revised_steps);
+                affected.add_waiting_children(run, &facts, &revised, &check.revised_steps);
+                if moves_for_parent {
+                    uncorrected.extend(unmoved_children(&facts, &events));
+                }
                 Ok(AffectedWork { unnamed, uncorrected, ..affected })
             }
         }

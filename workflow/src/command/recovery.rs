@@ -3,18 +3,22 @@
 use std::collections::{BTreeSet, HashSet};
 
 use super::idempotency::DispatchedUnits;
-use super::redrive::{by_first_event, opens_new_attempt, reopened, retried};
+use super::redrive::{awaiting_retry, by_first_event, opens_new_attempt, reopened, retried};
 use super::redrive_options::RedriveOptions;
+use super::run::Run;
 use super::{Redrive, Refusal};
 use crate::decide::facts::Facts;
 use crate::decide::{Action, Role, step_name, violation};
 use crate::definition::{Definition, Step};
 use crate::event::working::{Event, WorkflowRedriven};
 use crate::event::{Parent, RedriveAction};
-use crate::function::is_activation;
+use crate::function::{is_activation, is_added};
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::state::run_state::NewerTables;
 use crate::state::{Execution, RunStatus, Status, Unit, Work};
+
+/// Maximum warnings about children that keep their version.
+const NAMED_MAX: usize = 5;
 
 /// The work that is tried again, with the definition that the run has by then.
 #[derive(Debug)]
@@ -102,7 +106,7 @@ pub struct AffectedWork {
     pub unnamed: Vec<Key>,
     /// One message per task whose output contract the resolved output violates.
     pub violations: Vec<String>,
-    /// Warnings about what a corrected input does not reach.
+    /// Warnings about what a corrected input or a new version does not reach.
     pub uncorrected: Vec<String>,
 }
 
@@ -160,11 +164,8 @@ impl AffectedWork {
             let Some(unit) = facts.unit(key) else { continue };
             if opens_new_attempt(facts.state, key) {
                 facts.state.units.under(&facts.instance(key)).for_each(|(key, _)| affected.restart(facts, key));
-            } else if let Some(mut child) = child_of(facts, key, unit) {
-                if revised.contains(&step_name(key)) {
-                    child.version = facts.revised_child_version(key, unit);
-                }
-                affected.children.push(child);
+            } else if matches!(unit.work, Some(Work::Child(_))) {
+                affected.children.extend(retried_child(facts, revised, key));
             } else if matches!(unit.work, Some(Work::Signal(_))) {
                 // A wait takes a signal that is sent again for a new one.
                 affected.restarted.push(key.clone());
@@ -178,18 +179,23 @@ impl AffectedWork {
         affected
     }
 
-    /// Adds the children that an earlier redrive has yet to continue, in the steps that a migration changes. The report
-    /// of that redrive assumed the old definition.
-    pub(super) fn add_waiting_children(&mut self, facts: &Facts<'_>, changed: &BTreeSet<String>) {
+    /// Adds the children that an earlier redrive has yet to continue, if its report no longer holds for them.
+    /// `facts` and `revised` describe `run` after the command, which has changed the calls of the steps in `changed`.
+    pub(super) fn add_waiting_children(
+        &mut self,
+        run: &Run,
+        facts: &Facts<'_>,
+        revised: &BTreeSet<String>,
+        changed: &BTreeSet<String>,
+    ) {
+        let before = run.facts(facts.now_ms);
+        let revised_before = before.revised_steps(run.work_queue.revised_steps());
         let retried: HashSet<&Key> = retried(&self.events).collect();
-        for (key, unit) in facts.state.units.unresolved() {
-            if unit.status == Status::Redriven
-                && !retried.contains(key)
-                && changed.contains(&step_name(key))
-                && let Some(child) = child_of(facts, key, unit)
-            {
-                self.children.push(AffectedChild { version: facts.revised_child_version(key, unit), ..child });
-            }
+        for key in awaiting_retry(facts.state).filter(|key| !retried.contains(key)) {
+            self.children.extend(retried_child(facts, revised, key).filter(|child| {
+                changed.contains(&step_name(key))
+                    || retried_child(&before, &revised_before, key).as_ref() != Some(child)
+            }));
         }
     }
 
@@ -249,6 +255,26 @@ fn task_of<'a>(facts: &Facts<'a>, key: &str) -> Option<&'a str> {
         (None, Some(Work::Task(queue))) => Some(&queue.task),
         _ => None,
     }
+}
+
+/// Warnings about the retried children of functions, whose calls a new definition does not change.
+pub(super) fn unmoved_children(facts: &Facts<'_>, events: &[Event]) -> Vec<String> {
+    let warning = |key: &Key| {
+        let Some(Work::Child(child)) = &facts.unit(key)?.work else { return None };
+        (facts.definition.workflows.get(&child.workflow)?.to_string() != child.version)
+            .then(|| format!("child {} keeps its version, because a durable function has started it", child.id))
+    };
+    retried(events).filter(|key| is_added(key)).filter_map(warning).take(NAMED_MAX).collect()
+}
+
+/// The child of a unit that is retried. `None` also if its new call cannot be evaluated, because the unit then fails.
+fn retried_child(facts: &Facts<'_>, revised: &BTreeSet<String>, key: &Key) -> Option<AffectedChild> {
+    let unit = facts.unit(key)?;
+    let mut child = child_of(facts, key, unit)?;
+    if revised.contains(&step_name(key)) {
+        child.version = facts.revised_child_version(key, unit).ok()?;
+    }
+    Some(child)
 }
 
 fn child_of(facts: &Facts<'_>, key: &Key, unit: &Unit) -> Option<AffectedChild> {

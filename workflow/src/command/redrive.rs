@@ -36,7 +36,7 @@ impl Command for Redrive {
         let facts = context.run.facts(context.now_ms);
         let revised = &facts.revised_steps(context.run.work_queue.revised_steps());
         let events = Recovery::Redrive(self).events(&facts, revised)?;
-        if unsafe_retry(&facts, revised, &events).is_some() {
+        if unsafe_retry(&facts, revised, retried(&events)).is_some() {
             return Err(Refusal::NotRedrivable(
                 "a step may have taken effect, and a migration or correction has changed its input; resolve or fail it",
             ));
@@ -71,9 +71,20 @@ pub(super) fn retried(events: &[Event]) -> impl Iterator<Item = &Key> {
     units(true).filter(move |key| !resolved.contains(key))
 }
 
-/// A step that these events would retry under a new idempotency key, although it may have taken effect.
-pub(super) fn unsafe_retry(facts: &Facts<'_>, revised: &BTreeSet<String>, events: &[Event]) -> Option<String> {
-    retried(events)
+/// The calls that an earlier redrive has yet to send, because the run is paused. They will be evaluated with the
+/// definition and the input that the run has by then, so a command that changes either must check them like its own.
+pub(super) fn awaiting_retry(state: &Execution) -> impl Iterator<Item = &Key> {
+    let units = state.units.unresolved();
+    units.filter(|(_, unit)| unit.status == Status::Redriven && unit.work.is_some()).map(|(key, _)| key)
+}
+
+/// The step of a unit whose retry would have a new idempotency key, although it may have taken effect.
+pub(super) fn unsafe_retry<'k>(
+    facts: &Facts<'_>,
+    revised: &BTreeSet<String>,
+    units: impl Iterator<Item = &'k Key>,
+) -> Option<String> {
+    units
         .filter(|key| revised.contains(&step_name(key)))
         .find(|key| facts.revision_may_duplicate(key))
         .map(|key| step_name(key))

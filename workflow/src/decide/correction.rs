@@ -99,12 +99,17 @@ impl<'a> Facts<'a> {
         let is_skipped = |key: &Key| self.unit(key).is_some_and(|unit| unit.status == Status::Skipped);
         let kept = Vec::from_iter(kept.filter(|key| function_of(key).is_none() && !is_skipped(key)));
         let outdated = Vec::from_iter(outdated.iter().map(|key| Key::from(function_of(key).unwrap_or(key))));
-        let outdated = step_names(&Vec::from_iter(&outdated), |_| true);
+        let outdated = Vec::from_iter(&outdated);
+        let awaits_redrive =
+            |key: &Key| self.unit(key).is_some_and(|unit| unit.status == Status::Suspended && unit.work.is_some());
+        let suspended = step_names(&outdated, awaits_redrive)
+            .map(|steps| format!("these suspended steps get the new values at their next redrive: {steps}"));
+        let outdated = step_names(&outdated, |key| !awaits_redrive(key));
         let advice = "rerun from a step to repeat it";
         let outdated = outdated.map(|steps| format!("these steps keep values from the old input: {steps}; {advice}"));
         let undone = step_names(&kept, |key| self.changes_compensation(key));
         let undone = undone.map(|steps| format!("the compensations of these steps get the new values: {steps}"));
-        outdated.into_iter().chain(undone).collect()
+        outdated.into_iter().chain(suspended).chain(undone).collect()
     }
 }
 

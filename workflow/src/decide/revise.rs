@@ -77,8 +77,9 @@ impl Facts<'_> {
     }
 
     /// The version that this definition gives the unit's child. `None` if the request is another one.
-    pub(crate) fn revised_child_version(&self, key: &Key, unit: &Unit) -> Option<String> {
-        Some(self.revised_call(key).ok().filter(|event| is_same_request(unit, event))?.child?.version)
+    pub(crate) fn revised_child_version(&self, key: &Key, unit: &Unit) -> Result<Option<String>, TaskError> {
+        let event = Some(self.revised_call(key)?).filter(|event| is_same_request(unit, event));
+        Ok(event.and_then(|event| event.child).map(|child| child.version))
     }
 
     /// True for a task that waits for a worker, has had no effect, and would be scheduled differently now.

@@ -51,16 +51,6 @@ impl Checker<'_> {
                 self.found.refuse_step(key::last_segment(key).id, "is being compensated, but loses its compensation");
             }
         }
-        for (key, unit) in state.units.unresolved() {
-            // Check redrives that are still pending because the run is paused. They will use the new definition.
-            if unit.status == Status::Redriven
-                && self.found.revised_steps.contains(&step_name(key))
-                && self.new.revision_may_duplicate(key)
-            {
-                self.found
-                    .refuse_step(&step_name(key), "may have taken effect, and would be retried with another input");
-            }
-        }
     }
 
     pub(super) fn check_handlers(&mut self) {

@@ -4,6 +4,7 @@ use super::*;
 use crate::backtest::backtest;
 use crate::command::DeliveryResult;
 use crate::command::fixture::start_run;
+use crate::command::recovery::Recovery;
 use crate::command::start::StartRun;
 use crate::key;
 use crate::rerun::plan_rerun;
@@ -204,6 +205,23 @@ fn migration_warns_that_an_open_child_keeps_its_version() {
     };
     assert_eq!(warnings("2"), ["`main` has the open step `c`, which keeps version 1.0.0 of c"]);
     assert_eq!(warnings("1"), [""; 0]);
+}
+
+#[test]
+fn redrive_by_a_parent_warns_that_a_failed_child_keeps_its_version() {
+    let body = edited(MAIN, "signals: [go]}}}", "workflows: [c]}}}\nworkflows: {c: {version: 1.0.0}}");
+    let mut run = TestRun::start(&body);
+    run.dispatch("main.@1");
+    run.add("main.c@1", r#"{"kind":"workflow","target":"c"}"#);
+    run.handle(DeliveryResult { unit: "main.c@1", attempt: 1, result: Err(failure()) });
+    run.update(FunctionEntry::Fail("main".into(), failure()));
+    let warnings = |body: &str| {
+        let recovery = Some(Recovery::ByParent(2));
+        let command = Migrate { definition: definition(body), drop_compensations: false, recovery };
+        command.affected_work(&run.run, 0).unwrap().uncorrected.concat()
+    };
+    assert!(warnings(&edited(&body, "c: {version: 1", "c: {version: 2")).contains("keeps its version"));
+    assert_eq!(warnings(&body), "");
 }
 
 #[test]
