@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -17,7 +18,14 @@ var other = orbit.SignalRef[int]("other")
 // wantListed compares the waits whose signals the first run has listed, and counts its open items.
 func (r run) wantListed(want string) {
 	r.t.Helper()
-	var waits []string
+	waits := r.listed()
+	slices.Sort(waits)
+	equal(r.t, strings.Join(waits, " "), want)
+	equal(r.t, r.openItems(), len(waits))
+}
+
+func (r run) listed() (waits []string) {
+	r.t.Helper()
 	for e, err := range r.History(r.t.Context(), orbit.HistoryOptions{Run: 1}) {
 		check(r.t, err)
 		var result struct {
@@ -29,8 +37,7 @@ func (r run) wantListed(want string) {
 			waits = append(waits, fmt.Sprint(result.Output))
 		}
 	}
-	equal(r.t, strings.Join(waits, " "), want)
-	equal(r.t, r.openItems(), len(waits))
+	return waits
 }
 
 func (r run) openItems() (count int) {

@@ -131,6 +131,9 @@ func (r *Replay) end(step *Step, entry Entry) {
 	default:
 		r.cancelWaits(step)
 	}
+	if entry.Action == "fail" {
+		step.markFailed()
+	}
 	r.noteResult(step, entry)
 	if step == r.root {
 		r.reviewLastStops(entry)
@@ -145,6 +148,13 @@ func (r *Replay) end(step *Step, entry Entry) {
 		}
 	}
 	r.leave(step)
+}
+
+func (s *Step) markFailed() {
+	s.hasFailed = true
+	if s.parent != nil && (s.isIteration() || s.parent.spec.Kind == Race) {
+		s.parent.markFailed()
+	}
 }
 
 // NoteContinuation notes that the code has created the error with which it continues as new.

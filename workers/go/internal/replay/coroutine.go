@@ -1,7 +1,6 @@
 package replay
 
 import (
-	"cmp"
 	"fmt"
 	"runtime"
 	"strconv"
@@ -80,6 +79,7 @@ func (r *Replay) spawn(block *Step, future *Future, code Code) *coroutine {
 	if r.current != nil {
 		co.handling, co.receipts, co.inherited = r.current.handling, r.current.allReceipts(), r.current.held
 		co.hasSlept = r.current.hasSlept && !r.current.isMain()
+		co.parentWakeups = r.current.wakeups
 	} else {
 		co.handling, co.receipts = block.handling, block.receipts
 	}
@@ -119,6 +119,7 @@ func (r *Replay) runCoroutines() {
 		}
 		r.hasProgressed = r.hasProgressed || !r.conditional.has(co) || co.isKilled
 		r.switchTo(co)
+		r.backlog.noteRun(co)
 		if !co.isKilled && !r.conditional.has(co) {
 			r.noteCauses(co)
 		}
@@ -166,7 +167,6 @@ func (co *coroutine) yield() {
 	co.replay.yielded <- struct{}{}
 	<-co.resume
 	co.exitIfStopped()
-	co.noteActivity()
 }
 
 // exitIfStopped uses Goexit, because the code could recover from a panic.
@@ -254,8 +254,9 @@ func (r *Replay) WaitUntil(condition func() bool) {
 	}
 	var at place
 	if r.definition.HasSignals {
-		at = currentPlace()
-		co.firstPlace = cmp.Or(co.firstPlace, at)
+		if at = currentPlace(); co.firstPlace == 0 {
+			co.firstPlace, co.startsWithCondition = at, len(co.ownReceipts()) == 0
+		}
 	}
 	if condition() {
 		co.onPass(at)

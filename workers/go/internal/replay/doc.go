@@ -21,6 +21,7 @@
 //	returned.go             the signals that later replays omit
 //	unfinished.go           signals whose handling the end of a block stops
 //	wakeup.go               signals that code takes on in WaitUntil
+//	backlog.go              signals that a stopped consumer may have in its queue
 //	held.go, helpers.go     signals that background code has received
 //	unused.go, trial.go     trials that show which of those have had no effect
 //	inserted.go             the place of a late step's result

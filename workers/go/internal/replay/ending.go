@@ -37,10 +37,10 @@ func (co *coroutine) isInHandler() bool {
 type handling struct {
 	// listener has received the signal.
 	listener *coroutine
-	// isOfConsumer means that the listener has woken this code, whose queue any listener may fill.
-	isOfConsumer bool
-	steps        int64
-	sleeps       map[string]int64
+	// consumer is the code that the listener has woken, if any. Any listener may fill its queue.
+	consumer *coroutine
+	steps    int64
+	sleeps   map[string]int64
 	// excess is the number of further signals without which it counts as an endless poll.
 	excess int64
 }
@@ -58,7 +58,7 @@ func (h *handling) onDelivery(step *Step) {
 
 func (h *handling) isEndless(step *Step) bool {
 	received := h.listener.received
-	if h.isOfConsumer {
+	if h.consumer != nil {
 		received = h.listener.replay.received
 	}
 	return h.excessAt(step) > max(received-1, 0)
@@ -227,7 +227,10 @@ func (r *Replay) isBusy(step, ending *Step) bool {
 	return step.isOfListener(ending) && !step.handling.isEndless(step)
 }
 
-// isOfListener is true if the step handles a signal that the ending code has not waited for itself.
+// isOfListener is true if the step handles a signal that the ending code has not waited for itself. The listener of a
+// consumer may be outside the block.
 func (s *Step) isOfListener(ending *Step) bool {
-	return s.handling != nil && s.handling.listener != ending.block.main && s.handling.listener.block.isInside(ending)
+	h, main := s.handling, ending.block.main
+	isInside := func(co *coroutine) bool { return co != nil && co != main && co.block.isInside(ending) }
+	return h != nil && (isInside(h.listener) || isInside(h.consumer) && !h.listener.isMainAround(main))
 }

@@ -284,6 +284,7 @@ func (r *Replay) cancelCoroutine(f *Future) {
 	if f.finished > 0 && !r.revokeHelper(f) {
 		return
 	}
+	r.dropBacklogOf(f.co)
 	r.kill(f.co)
 	block.coroutines.delete(f.co)
 	for _, other := range block.unread.sorted() {

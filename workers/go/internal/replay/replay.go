@@ -88,9 +88,10 @@ type Replay struct {
 	yielded       chan struct{}
 	// causes has the signals of the code that has run in this turn.
 	causes set[*receipt]
-	// receiptLog has the signals that may be in the backlog of a consumer, in the order in which code has read them.
+	// receiptLog has the signals that may be in the queue of a consumer, in the order in which code has read them.
 	receiptLog []*receipt
 	hasWakeups bool
+	backlog    backlog
 	// received counts the signals of all coroutines.
 	received int64
 	// clock orders the creation and the completion of futures.
@@ -304,6 +305,7 @@ func (r *Replay) runTurn() {
 	for r.endIdleBlocks() {
 		r.runCoroutines()
 	}
+	r.backlog.clearIfIdle()
 	r.insertLateSteps()
 }
 
@@ -347,6 +349,7 @@ func (r *Replay) settle() {
 		r.results = nil
 	}
 	r.reviewUnhandled()
+	r.listDropped()
 	r.listUnused()
 	r.log.isLimited = !r.options.IsTest
 	r.release()

@@ -28,6 +28,9 @@ func (r *Replay) noteRequest(step *Step) {
 	}
 	for co := step.owner; co != nil; co = co.parent {
 		note(&co.hasActed, &co.signals)
+		for _, w := range co.wakeups {
+			w.hasEffect = w.hasEffect || kind.isEffect()
+		}
 	}
 	step.owner.noteStep(&step.spec)
 	for _, it := range step.receipts {

@@ -33,6 +33,8 @@ type Step struct {
 	returnsSignal bool
 	// hasReceived means that the code has read the signal of this wait, or of one inside this block.
 	hasReceived bool
+	// hasFailed means that the code of this block has failed, or that of its branch or iteration.
+	hasFailed bool
 	// hasActed and signals describe the steps inside a block.
 	hasActed bool
 	signals  []string
@@ -169,6 +171,7 @@ func (r *Replay) leave(step *Step) {
 	if step.block == nil {
 		return
 	}
+	r.dropBacklogIn(step)
 	for _, inner := range step.block.open.sorted() {
 		r.remove(inner)
 	}

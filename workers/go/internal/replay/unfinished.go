@@ -21,8 +21,6 @@ type receipt struct {
 	hasEffect bool
 	// turn is that in which code has first read it, and index the length of the receipt log before that.
 	turn, index int
-	// activeTurn is the last in which the receiver, or code that it has started, has run for it.
-	activeTurn int
 }
 
 // noteFinishedWait indexes a wait by the blocks and branches around it, for a replay that does not enter them.
@@ -90,6 +88,9 @@ func (co *coroutine) receive(f *Future) {
 		}
 		it.receiver = co
 		co.receipts = append(slices.Clip(co.receipts), it)
+		if co.parent != nil {
+			co.replay.backlog.receipts.add(it)
+		}
 	}
 }
 
@@ -100,7 +101,7 @@ func (co *coroutine) finishHandling(awaited []string) {
 		if slices.Contains(awaited, it.signal) {
 			it.isFollowed = it.isFollowed || it.receiver == co
 			co.receipts = nil
-			co.wakeups = filter(co.wakeups, func(w *wakeup) bool { return w.turn < it.turn })
+			co.wakeups = filter(co.wakeups, func(w *wakeup) bool { return w.outlasts(it) })
 		}
 	}
 }
@@ -130,7 +131,7 @@ func signalsOf(futures []*Future) (names []string) {
 
 // coroutinesIn returns the code that still runs inside a block.
 func coroutinesIn(step *Step) []*coroutine {
-	if step.block == nil || step.isOver() {
+	if step.block == nil {
 		return nil
 	}
 	all := step.block.coroutines.sorted()
@@ -142,18 +143,24 @@ func coroutinesIn(step *Step) []*coroutine {
 
 // unfinished returns the signals of an ending block that the coroutine still handles.
 func (co *coroutine) unfinished(ending *Step) []*receipt {
+	if co.block.isOver() {
+		return nil
+	}
 	awaited := signalsOf(co.awaited)
 	co.finishHandling(awaited)
 	isListener := len(awaited) > 0 || len(co.ownReceipts()) > 0
 	receipts := filter(co.receipts, func(it *receipt) bool {
-		return co.handles(it) && (it.receiver != ending.block.main || !isListener)
+		return co.worksFor(it.receiver) && (it.receiver != ending.block.main || !isListener)
 	})
 	// What the ending code has started for its own signal is a background loop, unless it dispatches signals.
 	isListed := func(it *receipt) bool {
 		return it.receiver.block.isInside(ending) && (it.receiver != ending.block.main || it.isFollowed)
 	}
 	for _, w := range co.wakeups {
-		receipts = append(receipts, w.withBacklog(co, isListed)...)
+		if items := filter(w.dispatched(co.replay.receiptLog), isListed); len(items) > 0 {
+			isOfListener := func(it *receipt) bool { return it.isInBackground() && it.receiver != co }
+			receipts = slices.Concat(receipts, items, filter(co.replay.backlog.receipts.sorted(), isOfListener))
+		}
 	}
 	return filter(receipts, isListed)
 }
@@ -178,17 +185,23 @@ func (co *coroutine) noteCancel(f *Future) {
 	}
 }
 
-// handles is false for code that the receiver has given up, or that only waits on its behalf.
-func (co *coroutine) handles(it *receipt) bool {
-	onlyWaits := co != it.receiver && !co.hasActed
-	for ; co != it.receiver && co.parent != nil; co = co.parent {
-		f := co.future
-		for block := co.block; f == nil; block = block.parent {
-			f = block.future
-		}
-		for f.race != nil {
-			f = f.race
-		}
+// outerFuture returns the future through which the result of the coroutine reaches its parent.
+func (co *coroutine) outerFuture() *Future {
+	f := co.future
+	for block := co.block; f == nil; block = block.parent {
+		f = block.future
+	}
+	for f.race != nil {
+		f = f.race
+	}
+	return f
+}
+
+// worksFor is false for code that the origin has given up, or that only waits on its behalf.
+func (co *coroutine) worksFor(origin *coroutine) bool {
+	onlyWaits := co != origin && !co.hasActed
+	for ; co != origin && co.parent != nil; co = co.parent {
+		f := co.outerFuture()
 		if f.isLoser {
 			return false
 		}

@@ -7,8 +7,7 @@ import (
 )
 
 // Code that a handler wakes in WaitUntil also handles that signal, like the consumer of a queue. It is idle when it
-// blocks in that WaitUntil again. Until then it may be at any signal of its backlog: those whose listeners have run
-// since it was last idle, because they may have filled its queue.
+// blocks in that WaitUntil again.
 
 // place identifies a call of WaitUntil by its whole stack, because a queue and a lock may share a helper function.
 type place uint64
@@ -26,28 +25,37 @@ type wakeup struct {
 	place    place
 	receipts []*receipt
 	turn     int
-	// idleTurn is the last turn in which the consumer was idle.
-	idleTurn int
 	// previous is the handling that the coroutine had before.
 	previous *handling
-	// passed is the length of the receipt log when the code last found the condition true without blocking.
-	passed int
+	// logged is the length of the receipt log at its begin, and passed when the code last found the condition true
+	// without blocking.
+	logged, passed int
+	// isAtLoopStart means that its place precedes the code's own waits. hasEffect means that an effect has followed.
+	isAtLoopStart, hasEffect bool
+}
+
+// outlasts is true if a further wait for this signal is part of the wakeup's item, as an approval is. Otherwise that
+// wait shows a listener, which the wakeup has only let through a lock or a gate.
+func (w *wakeup) outlasts(it *receipt) bool {
+	return w.turn < it.turn || w.isAtLoopStart && w.hasEffect
 }
 
 // consumer is the part of a coroutine that the next iteration of a repeat continues.
 type consumer struct {
-	// wakeups has the unfinished ones, oldest first.
-	wakeups    []*wakeup
-	firstPlace place
+	// wakeups has the unfinished ones, oldest first, and parentWakeups those that its parent had at its start.
+	wakeups, parentWakeups []*wakeup
+	firstPlace             place
+	// startsWithCondition means that it had no signal of its own when it first reached firstPlace.
+	startsWithCondition bool
 	// checked is the length of the receipt log at its start, or when it was last at firstPlace.
 	checked int
 	// hasSlept means that it has slept on its own, as a poll does, and no listener has woken it since.
 	hasSlept bool
 }
 
-// logReceipt omits the signals of the main code until a backlog can have them, so that a long loop keeps none.
+// logReceipt omits the signals of the main code until a queue can have them, so that a long loop keeps none.
 func (r *Replay) logReceipt(it *receipt, receiver *coroutine) {
-	it.turn, it.activeTurn = r.turn, r.turn
+	it.turn = r.turn
 	it.index = len(r.receiptLog)
 	if r.hasWakeups || !receiver.isMain() {
 		r.receiptLog = append(r.receiptLog, it)
@@ -67,14 +75,6 @@ func (co *coroutine) allReceipts() []*receipt {
 func (r *Replay) noteCauses(co *coroutine) {
 	for _, it := range co.allReceipts() {
 		r.causes.add(it)
-	}
-	co.noteActivity()
-}
-
-// noteActivity records that the code of its signals has run in this turn.
-func (co *coroutine) noteActivity() {
-	for _, it := range co.receipts {
-		it.activeTurn = co.replay.turn
 	}
 }
 
@@ -99,10 +99,11 @@ func (co *coroutine) onPass(at place) {
 	if at != co.firstPlace {
 		return
 	}
-	if !co.hasSlept && !slices.ContainsFunc(co.allReceipts(), (*receipt).isInBackground) {
+	isOpen := func(it *receipt) bool { return it.isInBackground() && !(co.startsWithCondition && it.receiver == co) }
+	if !co.hasSlept && !slices.ContainsFunc(co.allReceipts(), isOpen) {
 		isQueued := func(it *receipt) bool { return it.isInBackground() && !it.hasEffect }
 		if queued := filter(log[co.checked:], isQueued); len(queued) > 0 {
-			co.takeOn(at, queued, queued[0].turn)
+			co.takeOn(at, queued)
 		}
 	}
 	co.checked = len(log)
@@ -140,7 +141,7 @@ func (co *coroutine) onWake(at place, since int) {
 	if co.hasOwnWork() {
 		causes = filter(causes, func(it *receipt) bool { return it.turn > since })
 	}
-	co.takeOn(at, causes, co.replay.turn)
+	co.takeOn(at, causes)
 	if at == co.firstPlace {
 		co.checked = len(co.replay.receiptLog)
 	}
@@ -159,12 +160,12 @@ func (co *coroutine) takeWakeups(f *Future) {
 		return
 	}
 	for _, w := range helper.wakeups {
-		co.takeOn(w.place, w.receipts, w.idleTurn)
+		co.takeOn(w.place, w.receipts)
 	}
 }
 
 // takeOn begins a wakeup. The code of a block takes on no signal of its own listeners, because it ends that block.
-func (co *coroutine) takeOn(at place, receipts []*receipt, idleTurn int) {
+func (co *coroutine) takeOn(at place, receipts []*receipt) {
 	own := co.allReceipts()
 	for _, w := range co.wakeups {
 		if w.place == at && w.isInBackground() {
@@ -181,29 +182,26 @@ func (co *coroutine) takeOn(at place, receipts []*receipt, idleTurn int) {
 	} else if len(receipts) == 0 || len(own) > len(co.receipts) {
 		return
 	}
-	w := &wakeup{place: at, receipts: receipts, turn: co.replay.turn, idleTurn: idleTurn, previous: co.handling}
+	w := &wakeup{
+		place: at, receipts: receipts, turn: co.replay.turn, previous: co.handling, logged: len(co.replay.receiptLog),
+		isAtLoopStart: at == co.firstPlace && co.startsWithCondition,
+	}
 	co.wakeups, co.replay.hasWakeups = append(slices.Clip(co.wakeups), w), true
 	co.hasSlept = co.hasSlept && !w.isInBackground()
 	if newest := receipts[len(receipts)-1]; newest.isInBackground() || !co.hasOwnWork() {
-		co.handling = &handling{listener: newest.receiver, isOfConsumer: true}
+		co.handling = &handling{listener: newest.receiver, consumer: co}
 	}
 }
 
-// withBacklog returns the signals of a wakeup, and those that may be in the same queue. A listener's own effects prove
-// nothing, because it may check or confirm an item that it queues.
-//
-// If the end lists none of the wakeup's own signals, those of another listener count only if the consumer has taken a
-// further item since.
-func (w *wakeup) withBacklog(co *coroutine, isListed func(*receipt) bool) []*receipt {
-	isInItem := slices.ContainsFunc(w.receipts, isListed)
-	first := slices.MinFunc(w.receipts, func(a, b *receipt) int { return a.index - b.index })
-	return slices.Concat(w.receipts, filter(co.replay.receiptLog, func(other *receipt) bool {
-		isOfSameListener := slices.ContainsFunc(w.receipts, func(it *receipt) bool {
-			return it.signal == other.signal || it.receiver == other.receiver && it.isInBackground()
-		})
-		isLater := other.index >= first.index
-		mayBeQueued := isInItem && other.activeTurn >= w.idleTurn || isLater && other.index < w.passed
-		return isLater && isOfSameListener || mayBeQueued && other.isInBackground() && other.receiver != co
+// dispatched returns the signals with which the code of a block has woken the consumer, and the later ones of those
+// names. The backlog exempts them.
+func (w *wakeup) dispatched(log []*receipt) []*receipt {
+	first := filter(w.receipts, func(it *receipt) bool { return it.receiver.future == nil })
+	if len(first) == 0 {
+		return nil
+	}
+	return slices.Concat(first, filter(log[first[0].index:], func(later *receipt) bool {
+		return slices.ContainsFunc(first, func(it *receipt) bool { return it.signal == later.signal })
 	}))
 }
 
