@@ -129,8 +129,8 @@ for (const [mode, options] of Object.entries(WORKERS)) {
     }
   }
 
-  for (const [starter, expected] of Object.entries({ listener: "job@1", promise: "job@1", main: "" })) {
-    test(`an endless poll lists no setting: ${starter}, ${mode}`, LIMIT, async (t) => {
+  for (const [starter, expected] of Object.entries({ listener: "job@1", promise: "job@1 permit@1", main: "" })) {
+    test(`an endless poll lists a setting only behind a listener's gate: ${starter}, ${mode}`, LIMIT, async (t) => {
       const code = async (_, ctx) => {
         const isStarted = deferred();
         const poll = async () => {

@@ -10,47 +10,34 @@ import { closingBracket, endOfFunction, MAX_CACHED, readSource, withoutLiterals 
 const PLACE = /^((.*):(\d+):(\d+)):(\d+)$/;
 const LOOP = /(?<![\w$.])(?:(?:for(?:\s+await)?|while)\s*\(|do\s*\{)/g;
 
-/** The position of a wait, seen from the place at which a signal has woken the code. */
-type Verdict = "same loop" | "after" | "elsewhere";
-
-const verdicts = new Map<string, Verdict>();
+const verdicts = new Map<string, boolean>();
 
 /**
  * True if code that was woken at `origin` has not finished that work at `place`. Both come from `placeOfHook`. They
  * must be in one function, and `place` in no loop of its own. Without the source, there is no such loop.
  */
 export function isInItem(origin: string, place: string): boolean {
-  return verdictOf(origin, place) !== "elsewhere";
-}
-
-/** True if the code can come back from `place` to `origin`, which is therefore no gate. */
-export function isInSameLoop(origin: string, place: string): boolean {
-  return verdictOf(origin, place) === "same loop";
-}
-
-function verdictOf(origin: string, place: string): Verdict {
   const key = `${origin} ${place}`;
   const verdict = verdicts.get(key) ?? judge(origin, place);
   if (verdicts.size < MAX_CACHED) verdicts.set(key, verdict);
   return verdict;
 }
 
-function judge(origin: string, place: string): Verdict {
+function judge(origin: string, place: string): boolean {
   const [, beginning, file = "", line, column, offset] = PLACE.exec(place) ?? [];
   const [, originBeginning, , , , originOffset] = PLACE.exec(origin) ?? [];
-  if (!beginning || beginning !== originBeginning) return "elsewhere";
+  if (!beginning || beginning !== originBeginning) return false;
   const source = readSource(file);
   const linesBefore = source.split("\n").slice(0, Number(line) - 1);
   const start = linesBefore.reduce((sum, it) => sum + it.length + 1, Number(column) - 1);
   const indexOf = (position?: string): number => withoutLiterals(source.slice(start, Number(position))).length;
   const text = withoutLiterals(source.slice(start));
   const loop = outermostLoop(text, indexOf(offset));
-  if (!loop) return "after";
+  if (!loop) return true;
   const [first, end] = loop;
-  if (first <= indexOf(originOffset) && indexOf(originOffset) < end) return "same loop";
   // A loop with a single `await` only checks a condition again.
   const awaits = text.slice(first, end).match(/\bawait\b/g) ?? [];
-  return awaits.length < 2 ? "after" : "elsewhere";
+  return awaits.length < 2 || (first <= indexOf(originOffset) && indexOf(originOffset) < end);
 }
 
 function outermostLoop(text: string, index: number): [start: number, end: number] | undefined {

@@ -38,18 +38,18 @@ export interface Receipt {
   isFirst: boolean;
 }
 
-/** The signals whose listeners have run in one turn. The list leads forward, so only a backlog retains it. */
-interface Activity {
-  handlings: Set<Handling>;
-  next?: Activity;
-}
-
 /** The work that one signal has led to. */
 export class Handling {
   /** The positions at which its code has nothing left to do, because that is where a signal has woken it. */
   readonly idlePlaces = new Set<string>();
-  /** The turn in which it has first woken code other than its listener. That code was idle until then. */
-  wakeup?: Activity;
+  /** The functions that it has woken through a queue, a lock or an event, each with its block. */
+  readonly woken = new Map<Work, Step>();
+  /** The oldest signal that its consumer may hold: the first since all background code was idle. */
+  oldest: Handling = this;
+  /** The next signal of the run. */
+  next?: Handling;
+  /** The code that has received it may store it outside its block. */
+  mayBeStored = false;
   /** Set if it has woken a consumer in the middle of an item: the signal that had woken the consumer at its queue. */
   interrupted?: Handling;
   /** That consumer has waited for this signal itself, as for an approval. It does not become a listener. */
@@ -80,8 +80,9 @@ export class Handling {
   ) {}
 
   /** Call it when a result of this handling resumes code. */
-  onWake({ place, turn, cause }: Suspension): void {
-    if (turn >= this.turn || (cause?.isOfListener && !this.follows(cause))) return;
+  onWake({ place, turn, cause, isPoll }: Suspension): void {
+    if (turn >= this.turn && (cause || isPoll)) return;
+    if (cause?.isOfListener && !this.follows(cause)) return;
     const busy = cause && !cause.isOfListener && !cause.handling.idlePlaces.has(place) ? cause.handling : undefined;
     // A consumer that this signal has woken in the middle of an item is only idle back at its queue.
     if (busy && [...busy.idlePlaces].some((it) => isInItem(it, place))) {
@@ -94,15 +95,15 @@ export class Handling {
     for (const earlier of busy?.idlePlaces ?? []) this.idlePlaces.add(earlier);
   }
 
-  /**
-   * The signals at which a consumer with this handling may be: the one that has woken it at its queue, and those whose
-   * listeners have run since, because they may have filled that queue.
-   */
-  backlog(): Handling[] {
-    const first = this.interrupted ?? this;
-    const all = new Set([first]);
-    for (let it = first.wakeup; it; it = it.next) for (const handling of it.handlings) all.add(handling);
-    return [...all].sort((a, b) => a.turn - b.turn);
+  /** True if the main code of this block, or of one around it, has waited for the signal. */
+  isOfMain(block: Step): boolean {
+    return !!this.task?.isMain && block.chain().includes(this.block);
+  }
+
+  /** The functions in this block that it has woken. The signals of the main code have no consumers. */
+  consumersIn(block: Step): Work[] {
+    if (this.isOfMain(block)) return [];
+    return [...this.woken].filter(([, it]) => it.chain().includes(block)).map(([work]) => work);
   }
 
   /** Code that another signal has woken does not poll. */
@@ -175,8 +176,9 @@ export class Listeners {
   #sleep?: Step;
   /** The number of signals that background code has received, by the name path of the wait. */
   readonly #received = new Map<string, number>();
-  #activity: Activity = { handlings: new Set() };
-  /** The blocks in which a listener has received a signal. */
+  /** The promise of the newest result. */
+  #result?: Work;
+  /** The blocks in which a listener has received a signal, or has woken background code. */
   readonly #listened = new WeakSet<Step>();
   readonly #endings = new Map<Step, Ending>();
   /** The signals of the blocks that have waits, by name path. A replay does not enter the finished ones. */
@@ -234,22 +236,25 @@ export class Listeners {
     if (own?.isOfListener && handling.follows(own)) return { handling, isOfListener: true };
     const isSignal = handling.turn === this.replay.turn;
     if (own?.isOfListener && isSignal) own.handling.renew();
-    if (own && (own.isOfListener || !(isSignal || handling.follows(own)))) return own;
+    const isFree = !own || (!own.isOfListener && (isSignal || handling.follows(own) || isStartedByMain(own, handling)));
+    if (!isFree) return own;
     const { task, isAnswer } = handling;
     const isOfListener = !!task && !task.isMain && !isAnswer && !!runningStrand()?.descendsFrom(task);
-    if (!isOfListener && !(task?.isMain && handling.block === this.replay.root)) handling.wakeup ??= this.#activity;
     return { handling, isOfListener };
   }
 
   onResume(suspension: Suspension): void {
     const { delivered } = this;
-    const { cause, block } = suspension;
+    const { cause, block, work, place, turn } = suspension;
     delivered?.onWake(suspension);
-    if (!cause) return;
-    const { handling, isOfListener } = cause;
-    const isReceiver = isOfListener || (handling.task?.isMain && block === handling.block && block.parent);
-    const isAtNextSignal = delivered?.turn === this.replay.turn && delivered.follows(cause);
-    if (isReceiver && !isAtNextSignal) this.#activity.handlings.add(handling);
+    if (!delivered || delivered === cause?.handling || turn === this.replay.turn) return;
+    if (this.#result?.readers().has(work.owner)) return;
+    delivered.woken.set(work.owner, block);
+    if (!work.owner.readers().has(block.main!)) this.#listened.add(block);
+    // An idle consumer keeps its earlier cause if the listener has run a step before it woke that consumer.
+    const earlier = cause?.handling.idlePlaces.has(place) ? (cause.handling.interrupted ?? cause.handling) : undefined;
+    const { oldest } = delivered.interrupted ?? delivered;
+    if (earlier && earlier.oldest.turn < oldest.turn) earlier.oldest = oldest;
   }
 
   onRequest(step: Step): void {
@@ -279,7 +284,7 @@ export class Listeners {
 
   onDelivery(step: Step, { error, payload }: StepRecord): void {
     this.delivered = step.handling;
-    if (this.#activity.handlings.size > 0) this.#activity = this.#activity.next = { handlings: new Set() };
+    this.#result = step.work;
     this.#sleep = SLEEPS.includes(step.spec.kind) && !isTimeLimit(step) ? step : undefined;
     if (step.spec.kind !== "await") step.handling?.add(step);
     if (error || iterationOf(step.key)) return;
@@ -294,7 +299,8 @@ export class Listeners {
       const newest = new Handling(key, parent!, taskOf(step), this.replay.turn, cause, place, work, takers);
       newest.receipts = this.#receiptsAfter(step, takers);
       this.delivered = newest;
-      this.#activity.handlings.add(newest);
+      newest.mayBeStored = step.mayBeStored;
+      this.replay.unhandled.onSignal(newest);
       if (!taskOf(step)?.isMain) this.#listened.add(parent!);
       if (taskOf(step)?.isMain && parent === this.replay.root) return;
       this.#received.set(namePath(key), (this.#received.get(namePath(key)) ?? 0) + 1);
@@ -335,12 +341,13 @@ export class Listeners {
     const store = scope.getStore() ?? {};
     const cause = this.origin().cause?.handling;
     this.#endings.set(block, { finish: () => scope.run(store, finish), turn: this.replay.turn, cause });
-    const { transcript, looseEnds, options, pending, turn } = this.replay;
+    const { transcript, looseEnds, options, pending, unhandled, turn } = this.replay;
     if (options.signalTrial?.block === block.key) options.signalTrial.finish = () => scope.run(store, finish);
+    if (cause && block.parent) passOn(cause, block);
     transcript.onEnd(block);
     looseEnds.onReturn(block);
     // A listener may still act in this turn, for example because the end has released a lock.
-    if (!this.#listened.has(block) && !pending.existIn(block)) this.#endIfIdle(block, turn - 1);
+    if (!this.#listened.has(block) && !pending.existIn(block) && !unhandled.hasStops) this.#endIfIdle(block, turn - 1);
   }
 
   /** The keys of the waits whose signals have led to the end of the block. */
@@ -357,24 +364,17 @@ export class Listeners {
     }
   }
 
-  isBusy(step: Step, ending: Step): boolean {
+  /** Before `lastTurn` has ended, a block without open steps may be about to begin one. */
+  isBusy(step: Step, ending: Step, lastTurn = this.replay.turn - 1): boolean {
     // The node would take back the result of this block if the code did not receive it.
     if (step.mayHaveStoredSignal && !step.block && !step.isStopping && !step.isPast) return true;
     const isPassive = step.spec.kind === "await" || bringsSignal(step, step.result) || isTimeLimit(step);
     if (isPassive || isOwnStep(step.key) || step.isCancelled || isAbandoned(step)) return false;
-    if (step.block?.open.size) return [...step.block.open].some((inner) => this.isBusy(inner, ending));
+    if (step.block?.open.size) return [...step.block.open].some((inner) => this.isBusy(inner, ending, lastTurn));
+    // Its code waits for a lock or an event.
+    if (step.block && lastTurn === this.replay.turn && !this.#endings.has(step)) return false;
     if (this.hasWaits(step) && !step.block) return true;
     return this.isInBackground(step, ending) && !this.#isPolling(step);
-  }
-
-  /** The open step of an endless poll that this signal has woken. */
-  pollOf(handling: Handling, { block }: Step): Step | undefined {
-    for (const step of block?.open ?? []) {
-      const isPoll = step.handling === handling && !step.isOfListener && this.#isPolling(step);
-      const poll = this.pollOf(handling, step) ?? (isPoll ? step : undefined);
-      if (poll) return poll;
-    }
-    return undefined;
   }
 
   #isPolling(step: Step): boolean {
@@ -393,7 +393,7 @@ export class Listeners {
     if (replay.options.signalTrial?.block === block.key) return;
     if (block.block && !replay.failure) {
       const open = [...block.block.open];
-      if (open.length > 0 && (this.#isBehind(block) || open.some((step) => this.isBusy(step, block)))) return;
+      if (open.length > 0 && (this.#isBehind(block) || open.some((step) => this.isBusy(step, block, lastTurn)))) return;
       const poll = open.find((step) => this.#isPolling(step) && this.isInBackground(step, block));
       replay.unhandled.listUnfinished(block, lastTurn);
       if (!ending.finish()) return;
@@ -412,7 +412,8 @@ export class Listeners {
   /** True if the step handles a signal that the ending code has not waited for itself. */
   isInBackground(step: Pick<Step, "handling" | "isOfListener" | "chain">, ending: Step): boolean {
     const { handling } = step;
-    if (!handling || !handling.block.chain().includes(ending)) return false;
+    if (!handling) return false;
+    if (!handling.block.chain().includes(ending) && handling.consumersIn(ending).length === 0) return false;
     let passed = this.#endings.get(ending)?.cause;
     while (passed && passed.turn > handling.turn) passed = passed.previous?.handling;
     if (passed !== handling) return true;
@@ -439,6 +440,24 @@ export class Listeners {
 /** The outermost function that waits for the step. */
 export function taskOf(step: Step): Strand | undefined {
   return step.strand?.lineage().at(-1);
+}
+
+/** A consumer that a signal has woken inside a block still handles it in the next iteration, or after the block. */
+function passOn(handling: Handling, block: Step): void {
+  const first = handling.interrupted ?? handling;
+  if (first.consumersIn(block).length === 0) return;
+  const parent = block.parent!;
+  const step = parent.spec.kind === "race" ? parent : block;
+  const isIteration = iterationOf(block.key) > 0;
+  const consumer = isIteration ? parent.work : step.work?.outermostReader;
+  if (!consumer || (!isIteration && step.work!.readers().has(step.parent!.main!)) || step.isOfListener) return;
+  step.handling = handling;
+  first.woken.set(consumer, step.parent!);
+}
+
+/** True if a listener wakes code that only has its cause because the main code has started it after a signal. */
+function isStartedByMain({ handling: { task, woken } }: Cause, waker: Handling): boolean {
+  return !!task?.isMain && woken.size === 0 && !waker.task?.isMain && !runningStrand()?.lineage().includes(task);
 }
 
 function bringsSignal(step: Step, result: StepRecord | undefined): boolean {

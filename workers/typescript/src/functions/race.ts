@@ -41,7 +41,10 @@ export function enterRace(replay: Replay, race: Step, branches: Branches): void 
   const direct = directBranches(started, (id, ref) => String(listed[id]) === String(listingOf(ref)));
   for (const branch of started) {
     const isDirect = branch.isDirect || direct.includes(branch);
-    (isDirect ? makeDirect(replay, race, branch) : branch.scope).onResult = () => replay.open.leave(race);
+    (isDirect ? makeDirect(replay, race, branch) : branch.scope).onResult = ({ error }) => {
+      replay.unhandled.onStop(race, error ? "failure" : "cancel");
+      replay.open.leave(race);
+    };
   }
 }
 

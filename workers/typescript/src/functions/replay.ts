@@ -175,6 +175,7 @@ export class Replay {
     if (step && (step.isWithheld = this.listeners.withholds(step, result))) return;
     this.lookahead?.onResult(result);
     if (!step) return;
+    this.unhandled.beforeDelivery(step, result);
     this.open.delete(step);
     if (step.lateRoot === step && !step.isSkipped) this.#trials?.results.set(step.key, result);
     this.options.blockTrial?.onDelivery(step);
@@ -194,6 +195,7 @@ export class Replay {
     if (!this.#inTurn && this.signalTrials.current) this.#inTurn = this.signalTrials.endTurn();
     if (this.#inTurn && !this.signalTrials.current) {
       this.losers.resumeAwaited();
+      this.unhandled.review();
       this.listeners.review();
     }
     this.#inTurn = false;
@@ -299,6 +301,7 @@ export class Replay {
     this.signals.onRequest(step);
     this.looseEnds.onRequest(step);
     this.losers.onRequest();
+    this.unhandled.onProgress();
     this.#track(step, record);
     this.pending.onRequest(step);
     if (EFFECTS.includes(kind) || (BLOCKS.includes(kind) && !this.mayEnter(step))) {
@@ -372,6 +375,7 @@ export class Replay {
     if (!step.block && !step.hasResult && this.stored.keepsResult(step)) return;
     this.signals.onStop(step);
     this.stored.onStop(step);
+    this.unhandled.onStop(step, "cancel");
     this.open.leave(step);
     if (step.isReplaced) return step.onResult?.(step.result!);
     if (step.hasResult) return this.signals.revoke(step);
@@ -479,6 +483,7 @@ export class Replay {
       // A branch fails its race, and so the other branches.
       if (entry.action === "fail") this.signals.onFailure(step.parent?.spec.kind === "race" ? step.parent : step);
       else this.stored.onReturn(step);
+      if (entry.action === "fail") this.unhandled.onStop(step, "failure");
       this.outbox.push(step, entry);
       this.open.leave(step);
     } catch (error) {
