@@ -93,7 +93,8 @@ async def test_consumer_lists_the_signals_since_it_was_idle(app, either, consume
         for move in [*moves, "close=0"]:
             await play(move)
         await execution.result()
-    assert await unhandled(execution) == listed
+    # Outside the scope, the task that receives `close` is a listener like any other.
+    assert await unhandled(execution) == ([0, *listed] if listed and end == "scope" else listed)
 
 
 async def listed_after(app, worker, code, moves):
@@ -155,8 +156,8 @@ async def test_stopped_consumer_lists_the_signals_of_other_listeners(app, either
     assert await listed_after(app, either, code, moves) == listed
 
 
-@pytest.mark.parametrize(("starter", "listed"), [("listener", [1]), ("event", [1]), ("main", [])])
-async def test_endless_poll_lists_no_setting(app, either, starter, listed):
+@pytest.mark.parametrize(("starter", "listed"), [("listener", [1]), ("event", [1, 9]), ("main", [])])
+async def test_endless_poll_lists_a_setting_only_if_a_listener_has_woken_it(app, either, starter, listed):
     async def code(_, ctx):
         async def poll():
             if starter != "listener":

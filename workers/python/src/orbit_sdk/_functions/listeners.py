@@ -4,6 +4,7 @@ A step *handles* a signal if that signal, or the result of a step that handles i
 open, the scope is *ending*: its code goes on, but gets no further signal. A task still handles its signal after it has
 waited for a lock, a queue or an event, whatever has released it. A task that only gets a lock from a handler does not
 take over that signal. `unfinished` finds the signals whose handling the end stops nevertheless.
+`backlog` adds those that a stopped consumer may hold.
 """
 
 import math
@@ -17,13 +18,14 @@ from typing import TYPE_CHECKING, Any
 from .. import _json
 from .._gen import worker_pb2 as pb
 from .background import WORK, is_poll_with_new_lock, log
+from .backlog import Backlog
 from .loop import Scope
 from .losers import loser_around
 from .names import blocks_around, is_internal, name_path
 from .step import Request, step_of
 from .task import Task, current_task
 from .unfinished import unfinished_waits
-from .wakeups import Activity, Wakeup, is_at_queue, place_of, queue_of
+from .wakeups import Wakeup, is_at_queue, place_of, queue_of
 
 if TYPE_CHECKING:
     from .replay import Replay
@@ -69,6 +71,24 @@ class Handling:
     def round(self) -> list[Handling]:
         """The signals that its listener has received since it was last idle."""
         return [*self.earlier, self]
+
+    @property
+    def receiver(self) -> Task | None:
+        return self.main_task or self.task
+
+    def is_of_body(self, scope: Scope) -> bool:
+        return bool(self.receiver and self.receiver.is_main and self.receiver.scope is scope)
+
+    def is_of_main(self, scope: Scope) -> bool:
+        """True if the body of this scope, or of one around it, has waited for the signal."""
+        return any(map(self.is_of_body, scope.chain()))
+
+    def is_received_by(self, task: Task) -> bool:
+        """True if the task has waited for the signal itself, or in the body of one of its blocks."""
+        it = self.receiver
+        while it and it is not task and it.is_main:
+            it = it.parent
+        return it is task
 
     def is_repeated_by(self, step: Request) -> bool:
         """True if the step waits again for a signal of the round. A replay does not see the waits of a block."""
@@ -121,7 +141,7 @@ class Listeners:
         self._is_signal = False
         # The task that has requested the newest result.
         self._requester: Task | None = None
-        self._activity = Activity()
+        self.backlog = Backlog(replay)
         # The number of signals that background code has received, by the name path of the wait.
         self._received: Counter[str] = Counter()
         self._endings: dict[Scope, Ending] = {}
@@ -177,9 +197,7 @@ class Listeners:
     def note_delivery(self, request: Request, result: pb.FunctionStep) -> None:
         self._delivered, self._is_signal = request.handling, False
         self._requester = request.task
-        if self._activity.handlings:
-            self._activity.later = Activity()
-            self._activity = self._activity.later
+        self.backlog.note_delivery(request)
         taken = self._taken.pop(request.key, {}).values()
         if result.HasField("error_code") or request.kind == "iteration":
             return
@@ -194,6 +212,7 @@ class Listeners:
             self._received[wait] += not (request.task and request.task.is_main and request.scope is self._replay.root)
             self._is_signal = True
             self._replay.loop.on_resume = self._note_resume
+            self._replay.loop.on_cancel = self.backlog.note_cancel
 
     @property
     def takers(self) -> list[str]:
@@ -217,16 +236,13 @@ class Listeners:
         new = Handling(wait, request.scope, request.task, self._replay.turn + 1, previous, keys, signals)
         if previous and not previous.is_over and previous.is_owned_by(request.task):
             new.earlier = previous.round
-        self._activity.handlings.append(new)
+        self.backlog.add(new)
         return new
 
     def _note_resume(self, task: Task) -> None:
         self._replay.pending.note_resume(task)
         self._take_over(task)
-        active = self._activity.handlings
-        for handling in (task.interrupted, task.handling):
-            if handling and any(it is handling.task for it in task.lineage()):
-                active += [it for it in handling.round if it not in active]
+        self.backlog.note_resume(task)
 
     def _take_over(self, task: Task) -> None:
         """A task takes over the handling of the result that wakes it, unless it is in the middle of another."""
@@ -260,11 +276,11 @@ class Listeners:
         """Begins a wakeup if the code of a signal resumes a consumer that has no unfinished item."""
         requester, wakeup = self._requester, task.wakeup
         is_own_result = requester and (requester is task or (requester.has_finished and task in requester.lineage()))
-        is_handler = not wakeup and task.handling and task.handling.is_owned_by(task)
+        is_handler = not (wakeup and wakeup.handling) and task.handling and task.handling.is_owned_by(task)
         if is_own_result or is_handler or task.created_turn == self._replay.turn:
             return
         if not wakeup or wakeup.is_idle(task) or not wakeup.is_in_loop(task):
-            task.wakeup = Wakeup(handling, place_of(task), queue_of(task), self._activity)
+            self.backlog.wake(task, Wakeup(handling, place_of(task), queue_of(task), self._replay.turn))
 
     @property
     def _current(self) -> Handling | None:
@@ -320,8 +336,9 @@ class Listeners:
                 return False
             self._report_polls(scope)
             if entry := self._endings[scope].entry():
-                waits = unfinished_waits(replay, scope, partial(self._is_handler, scope), self._is_polling)
-                replay.end(scope, entry, list(waits))
+                is_handler = partial(self._is_handler, scope)
+                self.backlog.end(scope, is_handler, self._endings[scope].task)
+                replay.end(scope, entry, list(unfinished_waits(replay, scope, is_handler)))
         del self._endings[scope]
         return True
 
@@ -330,6 +347,7 @@ class Listeners:
 
     def review(self) -> bool:
         """Runs when the code is blocked. True if it has ended a scope."""
+        self.backlog.note_growth(self._delivered)
         return any(self.end_if_idle(scope) for scope in list(self._endings))
 
     def is_busy(self, request: Request, ending: Scope) -> bool:
@@ -338,8 +356,12 @@ class Listeners:
             return False
         if request.inner and request.inner.open_steps:
             return any(self.is_busy(self._replay.open[key], ending) for key in request.inner.open_steps)
-        is_unstarted = request.inner and not request.inner.is_closed and request.inner.tasks
-        if self._has_waits(request) and not is_unstarted:
+        inner = request.inner
+        if inner and inner.tasks and not inner.is_closed:
+            # Blocked without a step, its code waits for a lock, a queue or an event.
+            if self._replay.loop.is_blocked and not (inner.has_result or inner in self._endings):
+                return False
+        elif self._has_waits(request):
             return True
         return self._is_in_background(request.handling, request.lineage(), ending) and not self._is_polling(request)
 
@@ -359,16 +381,21 @@ class Listeners:
 
     def _is_handler(self, ending: Scope, task: Task) -> bool:
         """False for the signals that the body of the scope has waited for, even if other code ends it."""
-        receiver = task.handling and (task.handling.main_task or task.handling.task)
-        if task is self._endings[ending].task or (receiver and receiver.is_main and receiver.scope is ending):
+        if task is self._endings[ending].task or (task.handling and task.handling.is_of_body(ending)):
             return False
         return self._is_in_background(task.handling, task.lineage(), ending)
 
     def _is_in_background(self, handling: Handling | None, lineage: Iterable[Task], ending: Scope) -> bool:
         """True if a task handles a signal that the ending code has not waited for itself."""
         end = self._endings[ending]
-        if not handling or ending not in handling.scope.chain() or handling.task is end.task:
+        if not handling or handling.task is end.task:
             return False
+        lineage = list(lineage)
+        if ending not in handling.scope.chain():
+            # A signal from outside counts for a consumer in the scope.
+            woken = (it for it in lineage if it.wakeup and it is not end.task and ending in it.scope.chain())
+            if not any(woken) or handling.is_of_main(ending):
+                return False
         passed = end.cause
         while passed and passed.turn > handling.turn:
             passed = passed.previous

@@ -7,6 +7,7 @@ import sys
 from collections import deque
 from collections.abc import Callable, Iterator
 from functools import cached_property
+from types import CodeType
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from .captured import Snapshot
@@ -133,6 +134,12 @@ class Loop(EventLoop):  # type: ignore[misc]
         self.is_silent = False
         # Called before a task begins or continues.
         self.on_resume: Callable[[Task], None] | None = None
+        # Called before a task is cancelled, with the code that cancels it.
+        self.on_cancel: Callable[[Task, CodeType], None] | None = None
+
+    @property
+    def is_blocked(self) -> bool:
+        return not (self._ready or self.is_running())
 
     def ready_tasks(self) -> Iterator[Task]:
         return (task for handle in self._ready if (task := _task_of(handle)) is not None)

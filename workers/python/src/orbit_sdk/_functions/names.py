@@ -39,3 +39,9 @@ def blocks_around(key: str) -> list[str]:
 def is_internal(key: str) -> bool:
     """True for a step that the SDK has added for itself. The instance of any other begins with a digit or `k`."""
     return key.rpartition("@")[2][:1] not in "0123456789k"
+
+
+def with_earlier_instances(key: str) -> list[str]:
+    """A block may have collected signals in a loop. The node ignores the report of a wait that has none."""
+    name, _, instance = key.rpartition("@")
+    return [f"{name}@{number}" for number in range(1, int(instance) + 1)] if instance.isdigit() else [key]

@@ -22,7 +22,7 @@ from .background import WAITS
 from .captured import frames_of
 from .journal import BLOCKS, EFFECTS
 from .loop import Scope
-from .names import blocks_around, is_internal, name_path
+from .names import blocks_around, is_internal, name_path, with_earlier_instances
 from .outer_writes import may_write_when_resumed, plainly_writes_when_resumed
 from .step import Request, step_of
 from .task import Task, current_task
@@ -219,7 +219,7 @@ class PendingSignals:
         is_stored = task.is_main or (request.body is not None and self._replay.unread.may_have_effect(request))
         self._delivered = receipts[request.key] = Receipt(
             request.key,
-            [key for it in takers for key in _with_earlier_instances(it)] if request.enter else [request.key],
+            [key for it in takers for key in with_earlier_instances(it)] if request.enter else [request.key],
             task,
             self._replay.turn + 1,
             request if request.revocable_seq and not is_stored else None,
@@ -255,12 +255,6 @@ def _has_time_limit(wait: Request) -> bool:
     tasks = takewhile(lambda it: not it.is_main, wait.lineage())
     has_timer = wait.has_timer or any(it.step_turns.get("sleep") == wait.turn for it in tasks)
     return has_timer or "timeout_ms" in wait.spec or "deadline_ms" in wait.spec
-
-
-def _with_earlier_instances(key: str) -> list[str]:
-    """A block may have collected signals in a loop. The node ignores the report of a wait that has none."""
-    name, _, instance = key.rpartition("@")
-    return [f"{name}@{number}" for number in range(1, int(instance) + 1)] if instance.isdigit() else [key]
 
 
 def _payload_of(request: Request, result: pb.FunctionStep) -> object:

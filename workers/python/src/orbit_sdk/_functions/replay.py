@@ -193,6 +193,7 @@ class Replay:
         while not self.failure and self.listeners.review():
             self.loop.run_until_blocked()
         self.kept.review()
+        self.listeners.backlog.review()
 
     def has_unrequested_in(self, scope: Scope) -> bool:
         return not scope.is_finished and any(key.startswith(f"{scope.key}.") for key in self.journal.unrequested)
@@ -253,13 +254,17 @@ class Replay:
             self.unread.give_back_in(scope, is_failure=scope.has_failed)
             if scope.has_failed:
                 self.unread.give_back_beside(scope)
+                self.listeners.backlog.stop(scope)
             else:
                 unhandled = [*unhandled, *unused_signals.settle(self, scope, entry)]
+                self.listeners.backlog.list_due(scope)
             self.kept.end(scope, entry)
             self._close_scope(scope)
             # A signal that goes back reaches a later wait, so it is not listed.
             consumed = (wait for wait in dict.fromkeys(unhandled) if wait not in scope.given_back)
-            for listing in (unhandled_entry(scope, wait) for wait in consumed):
+            for listing in (
+                unhandled_entry(scope, wait) for wait in consumed if wait not in self.listeners.backlog.listed
+            ):
                 if listing.step not in self.journal.internal:
                     self.emit(listing, scope)
             self.emit(entry, scope)
@@ -483,6 +488,7 @@ class Replay:
         self.pending.note_end(request)
         self.inserted.discard(request.key)
         if request.inner and not request.inner.is_closed:
+            self.listeners.backlog.stop(request.inner)
             self._close_scope(request.inner)
         for keys in (self._expected, self._long_sleeps, self._late, self.undispatched, self.timed_bodies, self.decided):
             keys.discard(request.key)
@@ -500,3 +506,4 @@ class Replay:
             self._scope_paths -= Counter([name_path(scope.key)])
             self.has_outer_writes = self.has_outer_writes or scope.snapshot.has_changed()
             scope.snapshot = None
+        self.listeners.backlog.close(scope)

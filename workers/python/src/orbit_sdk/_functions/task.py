@@ -37,12 +37,18 @@ class Task(asyncio.Task[Any]):
         self.woken_at: Place = ()
         # Set once the handler of a signal has woken it, as it does the consumer of a queue.
         self.wakeup: Wakeup | None = None
+        # The consumer that has started it for an item.
+        self.consumer: Task | None = self.parent.consumer if self.parent else None
+        if self.parent and self.parent.wakeup and not self.parent.is_main_code:
+            self.consumer = self.parent
         # True while it waits for a lock or a semaphore.
         self.awaits_lock = False
         # The turn in which it has got one after waiting, or its parent had.
         self.lock_turn: int | None = self.parent.lock_turn if self.parent else None
         # True if it runs the body of its scope.
         self.is_main = scope.counts["task()"] == 1
+        # True if it runs the function's body, or that of a block which the main code awaits directly.
+        self.is_main_code: bool = self.is_main and (not self.parent or self.parent.is_main_code)
         # The callbacks of the `gather` calls that have it.
         self._gathers: list[Any] = []
         # True once `asyncio.wait` or `as_completed` has it.
@@ -181,6 +187,8 @@ class Task(asyncio.Task[Any]):
 
     def cancel(self, msg: Any = None) -> bool:
         self._is_given_up = True
+        if self._orbit_loop.on_cancel and self._orbit_loop.is_running() and not self.has_finished:
+            self._orbit_loop.on_cancel(self, sys._getframe(1).f_code)
         # A combinator has already counted the task as finished, so it must be the one that cancels.
         is_counted = self.is_watched or (self._gathers and not _is_called_by_combinator())
         is_unread = super().done() and not (self.is_read or is_counted or self._replacement)

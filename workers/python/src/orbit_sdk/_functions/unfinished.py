@@ -14,78 +14,54 @@ from .names import name_path
 from .remaining_work import has_work
 from .step import LIBRARY_MODULES, Request
 from .task import Task, WatchedGather
-from .wakeups import Wakeup, is_at_queue, place_of
+from .wakeups import is_at_queue, place_of
 
 if TYPE_CHECKING:
     from .listeners import Handling
     from .replay import Replay
 
 
-def unfinished_waits(
-    replay: Replay, scope: Scope, is_in_background: Callable[[Task], bool], is_polling: Callable[[Request], bool]
-) -> Iterator[str]:
+def unfinished_waits(replay: Replay, scope: Scope, is_in_background: Callable[[Task], bool]) -> Iterator[str]:
     """The keys of the waits that have taken those signals."""
-    tasks = list(_tasks_in(replay, scope))
+    tasks = list(tasks_in(replay, scope))
     if not (handlers := list(filter(is_in_background, tasks))):
         return
-    graph = _WaitGraph(replay)
-    given_up: set[Task] = set()
-    idle: set[Task] = set()
-    for task in tasks:
-        if task.cancelling():
-            given_up.update(graph.tasks_below(task))
-        elif task.handling:
-            helpers = [it for it in graph.tasks_below(task) if it.handling is task.handling]
-            if _has_lost_for(task, task.handling):
-                given_up.update(helpers)
-            elif graph.is_idle(task):
-                idle.update(helpers)
-    for task in (it for it in handlers if it not in given_up):
-        if task not in idle and (handling := task.interrupted or task.handling):
+    for task in filter(Idleness(replay, tasks).is_handling, handlers):
+        if handling := task.interrupted or task.handling:
             yield from (key for it in handling.round for key in it.keys)
-        # In the middle of an item, a consumer can look like an idle listener, or be where a later signal has woken it.
-        if (wakeup := task.wakeup) and not wakeup.is_idle(task) and (task not in idle or wakeup.is_in_loop(task)):
-            steps = [it for it in replay.open.values() if task in it.lineage()]
-            is_poll = any(map(is_polling, steps))
-            is_gated_poll = is_poll and not is_at_queue(wakeup.place) and not wakeup.is_in_loop(task)
-            is_gated_listener = task in idle and _is_of_body(wakeup.handling, scope)
-            backlog = _gate_backlog(wakeup, steps) if is_gated_poll or is_gated_listener else wakeup.backlog()
-            yield from _listed_keys(task, wakeup.handling, backlog, scope)
 
 
-def _tasks_in(replay: Replay, scope: Scope) -> Iterator[Task]:
+def tasks_in(replay: Replay, scope: Scope) -> Iterator[Task]:
     yield from (task for task in scope.tasks if not task.has_finished)
     for key in scope.open_steps:
         if (inner := replay.open[key].inner) and not inner.is_closed:
-            yield from _tasks_in(replay, inner)
+            yield from tasks_in(replay, inner)
+
+
+class Idleness:
+    """The state of some tasks, and of the helpers that they await."""
+
+    def __init__(self, replay: Replay, tasks: Iterable[Task]) -> None:
+        graph = _WaitGraph(replay)
+        self.given_up: set[Task] = set()
+        self.idle: set[Task] = set()
+        for task in tasks:
+            if task.cancelling():
+                self.given_up.update(graph.tasks_below(task))
+            elif task.handling:
+                helpers = [it for it in graph.tasks_below(task) if it.handling is task.handling]
+                if _has_lost_for(task, task.handling):
+                    self.given_up.update(helpers)
+                if graph.is_idle(task):
+                    self.idle.update(helpers)
+
+    def is_handling(self, task: Task) -> bool:
+        return task not in self.idle and task not in self.given_up
 
 
 def _has_lost_for(task: Task, handling: Handling) -> bool:
     """True if the code that handles this signal has gone on without the task."""
     return task.is_abandoned and not (handling.task and task in handling.task.lineage())
-
-
-def _gate_backlog(wakeup: Wakeup, open_steps: list[Request]) -> list[Handling]:
-    """Code behind a gate may have no queue, so the signals of other listeners count only up to its last step."""
-    first = wakeup.handling
-    last_turn = max((it.turn for it in open_steps), default=0)
-    return [it for it in wakeup.backlog() if first.turn <= it.turn and (it.wait == first.wait or it.turn <= last_turn)]
-
-
-def _listed_keys(task: Task, first: Handling, handlings: Iterable[Handling], ending: Scope) -> Iterator[str]:
-    """Omits the signals of code outside the scope, and those that its body or the consumer has waited for."""
-    backlog = [it for it in dict.fromkeys(handlings) if ending in it.scope.chain()]
-    own = {it for it in backlog if it.task is task or _is_of_body(it, ending)}
-    # The result of a race or a scope has the keys of the waits in it.
-    own_keys = {key for it in own for key in it.keys}
-    for it in backlog:
-        if it not in own:
-            yield from (key for key in it.keys if it.wait == first.wait or key not in own_keys)
-
-
-def _is_of_body(handling: Handling, scope: Scope) -> bool:
-    receiver = handling.main_task or handling.task
-    return bool(receiver and receiver.is_main and receiver.scope is scope)
 
 
 class _WaitGraph:
@@ -154,7 +130,7 @@ def _has_remaining_work(task: Task) -> bool:
 
 
 def _is_idle_consumer(task: Task) -> bool:
-    if task.wakeup and task.wakeup.is_idle(task):
+    if task.wakeup and task.wakeup.handling and task.wakeup.is_idle(task):
         return True
     if not task.handling or any(it is task.handling.task for it in task.lineage()):
         return False
