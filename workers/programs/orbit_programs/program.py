@@ -80,6 +80,7 @@ class Form(StrEnum):
     TALLY = auto()
     GUARD = auto()
     STALL = auto()
+    STALL_CONSUMER = auto()
     SPAWN = auto()
     OUTER_FLAG = auto()
     OUTER_TOTAL = auto()
@@ -101,9 +102,10 @@ QUOTES = (Form.TYPED_STEP, Form.TYPED_CALL, Form.UNTYPED_STEP)
 SELECTS = tuple(form for form in Form if form.startswith("select"))
 COLLECTORS = (Form.COLLECT, Form.DEPOSIT, Form.DEPOSIT_CANCEL, Form.DEPOSIT_RACE)
 """Scopes that lose a race or are cancelled, after they have stored signals outside, directly or through a method."""
-LAST_LISTENERS = (Form.FLAG, Form.TALLY, Form.GUARD, Form.STALL)
+LAST_LISTENERS = (Form.FLAG, Form.TALLY, Form.GUARD, Form.STALL, Form.STALL_CONSUMER)
 """Listeners without steps, at the end of the body. The code reads a flag before its last sleep. After it, the code
-asks if a tally is empty. A guard declines signals during that sleep, and a stall blocks for ever after its first."""
+asks if a tally is empty. A guard declines signals during that sleep, and a stall blocks for ever after its first.
+A stalled consumer does that in a scope, with a signal that a listener outside has queued."""
 PREFETCHES = tuple(form for form in Form if form.startswith("prefetch"))
 """Helpers whose results the main code never reads."""
 HOLDERS = (*PREFETCHES, Form.BATCH, Form.STORE, Form.QUEUE, Form.BACKLOG)
