@@ -119,7 +119,7 @@ impl Fixture {
         let alive = json!({"worker_session_id": session["worker_session_id"], "tokens": [task["token"]]}).to_string();
         assert_eq!(node.ask(Ask::new("POST", "/v1/workers/heartbeat").json(&alive)).await.status, 200);
         let channel = node.grpc().await;
-        let before = node.server.state_hashes().unwrap();
+        let before = node.settled_hashes().await;
         Self { node, channel, before }
     }
 

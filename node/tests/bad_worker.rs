@@ -168,7 +168,7 @@ async fn result_with_an_unknown_token_changes_nothing() {
     // Forge a token for the same execution by changing the last character of the real one.
     let last = if token.ends_with('A') { "B" } else { "A" };
     let forged = format!("{}{last}", &token[..token.len() - 1]);
-    let before = node.server.state_hashes().unwrap();
+    let before = node.settled_hashes().await;
     for (what, mut transport) in Transport::all(&node).await {
         for token in [forged.as_str(), "abc", "AQAAAAEAAAAAAAAABK32oj7dm2Yeby0x", "ключ"] {
             let response = transport.complete(&node, token, "1").await;
@@ -225,7 +225,7 @@ async fn oversized_output_fails_the_attempt() {
     for (what, mut transport) in Transport::all(&node).await {
         let id = format!("much-{}", what.replace(' ', "-"));
         let token = task(&node, &session, "slow", &id).await["token"].as_str().unwrap().to_owned();
-        let before = node.server.state_hashes().unwrap();
+        let before = node.settled_hashes().await;
         if !matches!(transport, Transport::Http) {
             assert_eq!(transport.complete(&node, &token, "{").await, refused("INVALID_REQUEST"), "no JSON over {what}");
         }
@@ -249,7 +249,7 @@ async fn failure_with_a_blank_code_is_rejected() {
     for (what, mut transport) in Transport::all(&node).await {
         let id = format!("code-{}", what.replace(' ', "-"));
         let token = task(&node, &session, "once", &id).await["token"].as_str().unwrap().to_owned();
-        let before = node.server.state_hashes().unwrap();
+        let before = node.settled_hashes().await;
         for code in ["", " "] {
             let response = transport.fail(&node, &token, code, "no").await;
             assert_eq!(response, refused("INVALID_REQUEST"), "{code:?} over {what}");

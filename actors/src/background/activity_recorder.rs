@@ -40,7 +40,7 @@ pub(crate) async fn flush_before_shutdown(router: &Router, shard: &Shard) {
     }
 }
 
-async fn flush(router: &Router, shard: &Shard) {
+pub(crate) async fn flush(router: &Router, shard: &Shard) {
     let (pending, group) = (&shard.context.activity, &shard.context.group);
     let _flushing = pending.flushing.lock().await;
     let counts = pending.take();

@@ -8,6 +8,7 @@ use orbit_raft::{GroupStatus, Identity, Leadership};
 
 use super::EngineCore;
 use crate::api::ShardHealth;
+use crate::background::activity_recorder;
 use crate::cluster::availability::Outage;
 use crate::consistency;
 use crate::error::Result;
@@ -132,6 +133,15 @@ impl EngineCore {
             Ok((shard.context.shard, format!("{hash:?}")))
         };
         router.local_shards().iter().map(hash).collect()
+    }
+
+    /// Stores the pending counts of workflow activity, which would otherwise change those hashes a few seconds later.
+    #[doc(hidden)]
+    pub async fn flush_activity(&self) {
+        let Ok(router) = self.router() else { return };
+        for shard in router.local_shards() {
+            activity_recorder::flush(&router, &shard).await;
+        }
     }
 
     /// Number of unacknowledged messages between executions, on the local shards.

@@ -51,6 +51,12 @@ impl Node {
         routes::routes(&self.ask(Ask::new("GET", "/v1/openapi.json")).await.json())
     }
 
+    /// The hashes of the shards, which only a further request can change.
+    pub async fn settled_hashes(&self) -> BTreeMap<u16, String> {
+        self.server.flush_activity().await;
+        self.server.state_hashes().unwrap()
+    }
+
     /// Sends one HTTP request on a new connection.
     pub async fn ask(&self, request: Ask) -> Answer {
         let address = self.http();

@@ -171,6 +171,12 @@ impl Server {
         self.service.core.engine().state_hashes()
     }
 
+    /// Stores the pending counts of workflow activity. Not part of the public API.
+    #[doc(hidden)]
+    pub async fn flush_activity(&self) {
+        self.service.core.engine().flush_activity().await;
+    }
+
     /// Lists the index rows that are missing or should not exist. The list is empty on a healthy node. This reads all
     /// data.
     ///
