@@ -209,8 +209,14 @@ def _backlogs(expected: Expectation, seen: Observation) -> Iterator[tuple[list[i
 def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
     for payload in seen.redelivered_signals:
         yield Violation(Kind.WRONG_SIGNAL, f"{payload} has reached a listener, and also the next run")
+    # A stopped consumer lists the other signals of background code too. The node has no item for one that goes back.
+    lists_backlog = any(it.form is Form.STALL_CONSUMER for it in case.program.statements())
+    listed = list(seen.listed_signals)
     for payload in seen.doubled_signals:
-        yield Violation(Kind.NEEDLESS_ITEM, f"{payload} is listed, and has also gone back to the buffer")
+        if lists_backlog:
+            listed.remove(payload)
+        else:
+            yield Violation(Kind.NEEDLESS_ITEM, f"{payload} is listed, and has also gone back to the buffer")
     # The code gets an error in place of a malformed signal.
     valid = [(id, payload) for id, payload in seen.consumed_signals if isinstance(payload, int)]
     malformed = len(seen.consumed_signals) - len(valid)
@@ -218,7 +224,7 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     used = {payload for _, payload in _received(expected, seen)} | set(seen.read_signals)
     backlogs = list(_backlogs(expected, seen))
     used |= {payload for payloads, taken in backlogs for payload in payloads[:taken]}
-    received = used | {payload for payload in seen.listed_signals if isinstance(payload, int)}
+    received = used | {payload for payload in listed if isinstance(payload, int)}
     # If the code has taken one entry and ignored its payload, the others look like repetitions of it.
     received |= {payload for payloads, taken in backlogs if taken == 1 for payload in payloads}
     # A late signal of a tally may only repeat an earlier one.
@@ -241,7 +247,7 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     for id, payload in valid:
         # A failure leaves the other tasks behind, and the end of their scope stops them.
         may_be_listed = id in in_tasks or ((forms[id] in listable or id in in_writing_branches) and payload not in used)
-        if payload in seen.listed_signals and not may_be_listed:
+        if payload in listed and not (may_be_listed or lists_backlog):
             yield Violation(Kind.NEEDLESS_ITEM, f"statement {id} ({forms[id]}) has handled {payload}")
     if seen.accepted_signals == seen.buffered_signals + len(received) + malformed:
         return
