@@ -209,9 +209,10 @@ def _backlogs(expected: Expectation, seen: Observation) -> Iterator[tuple[list[i
 def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
     for payload in seen.redelivered_signals:
         yield Violation(Kind.WRONG_SIGNAL, f"{payload} has reached a listener, and also the next run")
-    # A stopped consumer lists the other signals of background code too. The node has no item for one that goes back.
-    lists_backlog = any(it.form is Form.STALL_CONSUMER for it in case.program.statements())
+    # A consumer that is stopped in an item lists other signals too. The node has no item for one that goes back.
+    consumers = {it.id for it in case.program.statements() if it.form is Form.STALL_CONSUMER}
     listed = list(seen.listed_signals)
+    lists_backlog = any(id in consumers and payload in listed for id, payload in seen.consumed_signals)
     for payload in seen.doubled_signals:
         if lists_backlog:
             listed.remove(payload)

@@ -125,10 +125,16 @@ def test_stopped_consumer_may_list_other_signals_but_must_list_its_own():
     code = program(statement("tally", 1), statement("stall_consumer", 2))
     seen = completed(1, accepted_signals=2, consumed_signals=[(1, 5000), (2, 6000)], read_signals=[5000])
     assert not kinds(code, replace(seen, listed_signals=[5000, 6000]))
-    assert kinds(code, replace(seen, listed_signals=[5000])) == {Kind.LOST_SIGNAL}
+    assert kinds(code, seen) == {Kind.LOST_SIGNAL}
     returned = replace(seen, listed_signals=[6000], doubled_signals=[6000])
     assert not kinds(code, replace(returned, buffered_signals=1))
     assert kinds(code, returned) == {Kind.LOST_SIGNAL}
+
+
+def test_consumer_without_an_item_lists_no_other_signal():
+    code = program(statement("tally", 1), statement("stall_consumer", 2))
+    seen = completed(1, accepted_signals=1, consumed_signals=[(1, 5000)], read_signals=[5000], listed_signals=[5000])
+    assert kinds(code, seen) == {Kind.NEEDLESS_ITEM}
 
 
 def test_loser_may_be_listed_only_in_a_branch_that_changes_a_variable_from_a_block():
