@@ -12,7 +12,7 @@ import pytest
 from orbit_nodes.sandbox import orbit
 from orbit_sdk import Worker, testing
 from orbit_sdk._functions import stdio
-from trip_functions import noisy, outer_variable, review, rivals, tour, trip
+from trip_functions import cancelling_loser, noisy, outer_variable, review, rivals, slow_loser, tour, trip
 
 PAY = {"trip.pay": {"output": 5}}
 PAID = {"input": {"cents": 5, "refunds": True}, "mocks": PAY, "expect": {"status": "completed", "output": 5}}
@@ -41,6 +41,20 @@ def test_a_case_compares_the_final_attributes():
 def test_replay_cancels_a_loser_at_the_same_point_if_its_rival_is_unrecorded():
     signals = [{"at": "1ms", "name": "left", "payload": it} for it in (1, 2)]
     testing.run_case(rivals, {"signals": signals, "expect": {"status": "completed", "output": [1, 2]}})
+
+
+SLOW_MOCKS = {
+    "hotel.book": {"output": None, "after": "100ms"},
+    "hotel.cancel": {"output": None, "after": "10ms"},
+    "slow_loser.pay": {"output": 5, "after": "110ms"},
+}
+
+
+@pytest.mark.parametrize(("function", "mocks"), [(slow_loser, SLOW_MOCKS), (cancelling_loser, {})])
+def test_no_step_is_sent_for_the_loser_of_a_decided_race(function, mocks):
+    """The node ignores such a step, but then releases the held results of the race. A replay would differ."""
+    signals = [{"at": "1ms", "name": "left", "payload": it} for it in (1, 2)]
+    testing.run_case(function, {"signals": signals, "mocks": mocks, "expect": {"status": "completed"}})
 
 
 def test_child_functions_run_their_code():

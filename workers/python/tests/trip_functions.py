@@ -92,6 +92,48 @@ async def rivals(_, ctx):
     return [first.result(), (await race).value]
 
 
+@worker.function("slow_loser", uses=[BOOK, CANCEL, LEFT])
+async def slow_loser(_, ctx):
+    """The race ends only after the task of its loser, together with a step beside it."""
+
+    async def book():
+        await ctx.call("book", BOOK, {}, compensate=CANCEL)
+        await ctx.step("confirm", confirm)
+
+    async def listen():
+        await ctx.publish("left", await ctx.wait_for_signal("left", LEFT))
+
+    async def race():
+        winner = (await ctx.race("race", ctx.scope("book", book), ctx.scope("listen", listen))).winner
+        await ctx.publish("winner", winner)
+
+    async def pay():
+        await ctx.publish("paid", await ctx.step("pay", charge, 5))
+
+    await asyncio.gather(pay(), race())
+    await ctx.wait_for_signal("rest", LEFT)
+
+
+@worker.function("cancelling_loser", uses=[REFUND, LEFT])
+async def cancelling_loser(_, ctx):
+    """The race ends while a step of its loser is delayed behind a cancel."""
+
+    async def listen():
+        await ctx.publish("left", await ctx.wait_for_signal("left", LEFT))
+
+    async def replace():
+        held = asyncio.create_task(ctx.step("hold", charge, 5, compensate=REFUND))
+        await ctx.publish("status", "holding")
+        held.cancel()
+        await asyncio.wait([held])
+        await ctx.step("confirm", confirm)
+
+    await ctx.sleep("buffer", "1s")
+    first = await ctx.race("race", ctx.scope("listen", listen), ctx.scope("replace", replace))
+    await ctx.publish("winner", first.winner)
+    await ctx.wait_for_signal("rest", LEFT)
+
+
 @dataclass
 class Ticket:
     id: str = field(default_factory=lambda: uuid4().hex)

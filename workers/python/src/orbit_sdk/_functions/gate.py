@@ -66,6 +66,8 @@ class Gate:
         waits = [it.request for it in queue if it.request and it.request.kind == "await"]
         # They could only consume a signal that nobody reads.
         dropped = {wait.key for wait in waits if wait.is_forgotten or self._is_void(wait.scope)}
+        # The node has ended their block while they were delayed. A replay would not send them.
+        dropped.update(it.request.key for it in queue if it.request and it.request.scope.is_over)
         competing = {_competitor(wait) for wait in waits if wait.key not in dropped and is_competing(wait)}
         if not self.has_responses or len(competing) > MAX_COMPETING_WAITS:
             competing.clear()

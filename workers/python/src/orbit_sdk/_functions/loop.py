@@ -43,7 +43,7 @@ class Scope:
         self.is_new = False
         # True if the journal has its result, or that of a block around it. Its code then adds nothing.
         self.is_finished = False
-        # True if its result has arrived. Its code still gets the earlier results.
+        # True if its result has arrived, or for a race that of a block in it. Its code still gets the earlier results.
         self.has_result = False
         self.is_closed = False
         # True if the code has closed it by returning or by continuing as new.

@@ -140,6 +140,10 @@ class Replay:
                 if request.inner:
                     request.inner.has_result = True
                     self.decided.add(key)
+                # A replay skips the code of this branch, whose end has decided the race.
+                if request.enter and request.scope.kind == "race" and result.error_code != "STEP_CANCELLED":
+                    request.scope.has_result = True
+                    self.decided.add(request.scope.key)
         elif key in self.journal.unrequested:
             self.journal.results[key] = result
         else:
