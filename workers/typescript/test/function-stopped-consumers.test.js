@@ -1,34 +1,11 @@
 // No signal is lost when a consumer is stopped in an item, wherever it and its listeners run.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Failure, signalRef } from "../dist/src/index.js";
-import { eventOf, eventsOf, sharedNode } from "./function-support.js";
-import { deferred, version } from "./support.js";
-
-const node = sharedNode();
-const uses = ["job", "flag", "permit", "close"].map((name) => signalRef(name));
-const [job, flag, permit, close] = uses;
-const WORKERS = { live: {}, replayed: { maxIdleFunctions: 0 } };
-const LIMIT = { timeout: 20_000 };
-const never = () => new Promise(() => {});
-const closed = (ctx) => ctx.waitForSignal("close", close);
-const ignore = (promise) => promise.catch(() => {});
-let functions = 0;
-
-class Queue {
-  #items = [];
-  #waiters = [];
-
-  put(item) {
-    this.#items.push(item);
-    for (const wake of this.#waiters.splice(0)) wake();
-  }
-
-  async get() {
-    while (this.#items.length === 0) await new Promise((resolve) => this.#waiters.push(resolve));
-    return this.#items.shift();
-  }
-}
+import { Failure } from "../dist/src/index.js";
+import { closed, dropped, flag, ignore, job, LIMIT, never, permit, play } from "./consumer-support.js";
+import { Queue, start, WORKERS } from "./consumer-support.js";
+import { eventOf, eventsOf } from "./function-support.js";
+import { deferred } from "./support.js";
 
 /** Each listener runs a step before it queues, so no trial finds its signal unused. */
 function listen(ctx, queue) {
@@ -115,36 +92,6 @@ const LAYOUTS = {
     await closed(ctx);
   },
 };
-
-async function start(t, options, code) {
-  const worker = node.worker(options);
-  const definition = worker.function(`f${functions++}`, { version, uses }, (_, ctx) => code(ctx, new Queue()));
-  return await node.start(t, worker, definition);
-}
-
-/** A move is `SIGNAL=PAYLOAD`, or `STEP:INPUT` to wait for such a step. */
-async function play(execution, moves) {
-  for (const move of moves.split(" ")) {
-    const [name, value = 0] = move.split(/[=:]/);
-    await (move.includes(":") ? stepOf(execution, name, Number(value)) : execution.signal(name, Number(value)));
-  }
-}
-
-async function stepOf(execution, name, input) {
-  for await (const { event } of execution.stream()) {
-    if (event?.type === "StepAdded" && event.step.includes(`.${name}@`) && event.input === input) return;
-  }
-  assert.fail(`the execution ended without ${name} of ${input}`);
-}
-
-/** The payloads of the signals that are open items at the end. */
-async function dropped(execution) {
-  await execution.result();
-  const { ledgers } = await node.client.stub.getEffects({ executionId: execution.id });
-  const numbers = ledgers[0].openItems.map(({ id }) => id.split("dropped_signal:")[1]);
-  const signals = await eventsOf(execution, "SignalReceived");
-  return signals.filter(({ seq }) => numbers.includes(String(seq))).map(({ payload }) => payload);
-}
 
 for (const [mode, options] of Object.entries(WORKERS)) {
   const check = (title, code, moves, expected) =>

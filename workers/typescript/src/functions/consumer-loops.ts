@@ -1,16 +1,37 @@
-// Judges from the source text whether a consumer waits in the middle of an item, or has only passed a gate.
+// Judges from the source text whether a consumer waits in the middle of an item, or for its queue.
 //
 //   for (;;) {                                await isOpen;
 //     const item = await queue.get();         for (;;) {
 //     await isApproved;   // an item            const item = await queue.get();   // idle
 //     await book(item);                         await book(item);
 //   }                                         }
-import { closingBracket, endOfFunction, MAX_CACHED, readSource, withoutLiterals } from "./source-syntax.js";
+import { closingBracket, endOfExpression, endOfFunction, MAX_CACHED, readSource } from "./source-syntax.js";
+import { VARIABLES, variablesIn, withoutBodies, withoutLiterals } from "./source-syntax.js";
 
 const PLACE = /^((.*):(\d+):(\d+)):(\d+)$/;
 const LOOP = /(?<![\w$.])(?:(?:for(?:\s+await)?|while)\s*\(|do\s*\{)/g;
+const REMOVAL = /\.(?:shift|pop|splice|delete)\(|\bfor\s+await\s*\([^]*\bof\b[^]*\)/;
+/** A call whose result is assigned or passed on. */
+const USED_CALL = /(?:(?<![=!<>])=|,|[\w$](?<!\b(?:if|while))\()\s*(await\s+)?([\w$.#]+)\(([^()]*)/g;
+/** Standard globals, methods that compute, locks, and the steps of a context with any name. */
+const NO_TAKE = new RegExp(
+  String.raw`^(?:[A-Z]|async$)|\b(?:ctx|context)\.|\.(?:map|flatMap|filter|reduce|some|every|includes|has|join|` +
+    String.raw`concat|to[A-Z]\w+|acquire|lock|step|call|now|scope|race|waitForSignal|receiveSignal)$`,
+);
+const CONTEXT = /\b(?:ctx|context)\b/;
+/** An iteration, a pattern, an index, or a counter that goes down. */
+const READ = /(?:\bof|\]\s*=|--)\s*[\w$.#]+|[\w$.#]+(?=\[|--|\s*-=)/g;
+
+/** The way in which code gets its item. */
+export interface Take {
+  /** It removes an entry from a collection, or gets a value from code that may do so. */
+  removes: boolean;
+  /** The expressions through which it may read an entry. */
+  reads: string;
+}
 
 const verdicts = new Map<string, boolean>();
+const takes = new Map<string, Take | undefined>();
 
 /**
  * True if code that was woken at `origin` has not finished that work at `place`. Both come from `placeOfHook`. They
@@ -23,21 +44,77 @@ export function isInItem(origin: string, place: string): boolean {
   return verdict;
 }
 
-function judge(origin: string, place: string): boolean {
-  const [, beginning, file = "", line, column, offset] = PLACE.exec(place) ?? [];
-  const [, originBeginning, , , , originOffset] = PLACE.exec(origin) ?? [];
-  if (!beginning || beginning !== originBeginning) return false;
+/** Defined if the code that waits at this place may have taken an item, in this iteration of its outermost loop. */
+export function takeAt(place: string): Take | undefined {
+  if (takes.has(place)) return takes.get(place);
+  const take = PLACE.test(place) ? takeIn(textBeforeWait(...locate(place))) : undefined;
+  if (takes.size < MAX_CACHED) takes.set(place, take);
+  return take;
+}
+
+/** Defined if this code may take an item. */
+export function takeIn(code: string): Take | undefined {
+  const text = withoutBodies(withoutLiterals(code));
+  let removes = REMOVAL.test(text);
+  const reads: string[] = text.match(READ) ?? [];
+  for (const [, isAwaited, callee = "", given = ""] of text.matchAll(USED_CALL)) {
+    const getsContext = CONTEXT.test(given);
+    if (NO_TAKE.test(callee) || (getsContext && !isAwaited)) continue;
+    removes ||= !getsContext && (!!isAwaited || callee.includes("."));
+    reads.push(`${callee}(${given})`);
+  }
+  return removes || reads.length > 0 ? { removes, reads: reads.join(";") } : undefined;
+}
+
+/** The code that has run in this iteration when it blocks at the position. It is empty at an empty queue. */
+function textBeforeWait(text: string, position: number): string {
+  // V8 reports a position in the operand, or the beginning of the statement.
+  const operand = /\bawait\b(?:(?!\bawait\b)[^;])*$/.exec(text.slice(0, position));
+  const index = operand?.index ?? position + Math.max(text.slice(position).search(/\bawait\b/), 0);
+  if (/\bfor\s*$/.test(text.slice(0, index))) return "";
+  const start = outermostLoop(text, index)?.[0] ?? text.search(/=>|\)\s*\{/) + 1;
+  const before = withoutFinishedLoops(text.slice(start, index));
+  const end = endOfExpression(text, index);
+  const [, callee = "", given = ""] = /^await\s+([^(]*)(\([^]*)?/.exec(text.slice(index, end)) ?? [];
+  // The code has found no item, as in `if (!item) { await filled; continue; }`.
+  const isAlternative = /\belse[\s{]*$/.test(before) || /^[\s;}]*(?:continue|else)\b/.test(text.slice(end));
+  const locals = [...before.matchAll(new RegExp(VARIABLES, "g"))].flatMap(([, names]) => variablesIn(names!));
+  const usesItem = REMOVAL.test(given) || variablesIn(callee + given).some((name) => locals.includes(name));
+  if (isAlternative && !usesItem) return "";
+  // The members of a race are still waiting.
+  return /\.(?:race|any)$/.test(callee) ? before : `${before};${callee.endsWith(".step") ? "_.step" : "_"}${given}`;
+}
+
+/** A loop with an `await` has finished its items. */
+function withoutFinishedLoops(text: string): string {
+  for (const { 0: head, index: start } of text.matchAll(LOOP)) {
+    const end = endOfFunction(text, closingBracket(text, start + head.length - 1) + 1);
+    const isFinished = end < text.length && /\bawait\b/.test(text.slice(start, end));
+    if (isFinished) return text.slice(0, start) + withoutFinishedLoops(text.slice(end));
+  }
+  return text;
+}
+
+/** The text from the beginning of the function on, and the index of the place in it. */
+function locate(place: string): [text: string, index: number] {
+  const [, , file = "", line, column, offset] = PLACE.exec(place)!;
   const source = readSource(file);
   const linesBefore = source.split("\n").slice(0, Number(line) - 1);
   const start = linesBefore.reduce((sum, it) => sum + it.length + 1, Number(column) - 1);
-  const indexOf = (position?: string): number => withoutLiterals(source.slice(start, Number(position))).length;
-  const text = withoutLiterals(source.slice(start));
-  const loop = outermostLoop(text, indexOf(offset));
+  return [withoutLiterals(source.slice(start)), withoutLiterals(source.slice(start, Number(offset))).length];
+}
+
+function judge(origin: string, place: string): boolean {
+  const beginning = PLACE.exec(place)?.[1];
+  if (!beginning || beginning !== PLACE.exec(origin)?.[1]) return false;
+  const [text, index] = locate(place);
+  const [, originIndex] = locate(origin);
+  const loop = outermostLoop(text, index);
   if (!loop) return true;
   const [first, end] = loop;
   // A loop with a single `await` only checks a condition again.
   const awaits = text.slice(first, end).match(/\bawait\b/g) ?? [];
-  return awaits.length < 2 || (first <= indexOf(originOffset) && indexOf(originOffset) < end);
+  return awaits.length < 2 || (first <= originIndex && originIndex < end);
 }
 
 function outermostLoop(text: string, index: number): [start: number, end: number] | undefined {

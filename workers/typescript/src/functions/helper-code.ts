@@ -1,6 +1,6 @@
 // Reads the code that receives the result of a wait, to tell whether it stores the signal.
 import { functionAt } from "./source-syntax.js";
-import { branchMayStoreSignal, callsAfterWait, storesOf } from "./source-text.js";
+import { branchMayStoreSignal, callsAfterWait, mayCollect, storesOf } from "./source-text.js";
 import type { Step } from "./step.js";
 
 /** The parameter of a callback is the signal. Those of a function may refer to outer objects. */
@@ -28,9 +28,25 @@ export function mayStore(step: Step): boolean {
  */
 export function storedNames(step: Step, around: unknown[]): string[] | undefined {
   const helpers = step.callers.map(({ name }) => name);
-  const code = [...step.bodies.map((body): Code => [String(body), "block"]), ...codeOf(step)];
-  const stores = code.flatMap(([text, role]) => storesOf(text, role, { helpers, around }));
+  const stores = codeWithBodies(step).flatMap(([text, role]) => storesOf(text, role, { helpers, around }));
   return stores.length > 0 ? stores.flat() : undefined;
+}
+
+/** Like `storedNames`, but undefined only if this code can keep no more than its newest signal. */
+export function collectionsOf(step: Step, around: unknown[]): string[] | undefined {
+  const helpers = step.callers.map(({ name }) => name);
+  const collects = ([text, role]: Code): boolean => OPAQUE.test(text) || mayCollect(text, helpers, role);
+  const isKnown = step.listeners > 0 && !codeWithBodies(step).some(collects);
+  return isKnown ? undefined : (storedNames(step, around) ?? []);
+}
+
+/** A key that is equal for two steps whose results reach the same code. */
+export function receiversOf(step: Step): string {
+  return codeWithBodies(step).join();
+}
+
+function codeWithBodies(step: Step): Code[] {
+  return [...step.bodies.map((body): Code => [String(body), "block"]), ...codeOf(step)];
 }
 
 /** The callback of the step, the functions that get its result, and those between them. An unknown text is empty. */

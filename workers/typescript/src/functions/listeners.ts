@@ -300,7 +300,7 @@ export class Listeners {
       newest.receipts = this.#receiptsAfter(step, takers);
       this.delivered = newest;
       newest.mayBeStored = step.mayBeStored;
-      this.replay.unhandled.onSignal(newest);
+      this.replay.unhandled.onSignal(step, newest);
       if (!taskOf(step)?.isMain) this.#listened.add(parent!);
       if (taskOf(step)?.isMain && parent === this.replay.root) return;
       this.#received.set(namePath(key), (this.#received.get(namePath(key)) ?? 0) + 1);
@@ -347,7 +347,8 @@ export class Listeners {
     transcript.onEnd(block);
     looseEnds.onReturn(block);
     // A listener may still act in this turn, for example because the end has released a lock.
-    if (!this.#listened.has(block) && !pending.existIn(block) && !unhandled.hasStops) this.#endIfIdle(block, turn - 1);
+    if (!this.#listened.has(block) && !pending.existIn(block) && !unhandled.delaysEndOf(block))
+      this.#endIfIdle(block, turn - 1);
   }
 
   /** The keys of the waits whose signals have led to the end of the block. */

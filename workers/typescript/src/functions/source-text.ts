@@ -78,6 +78,8 @@ interface Analysis {
   writesAlias: boolean;
   /** It does so in a turn that may have brought a signal. */
   writesAfterWait: boolean;
+  /** Such a write may keep the earlier value, as `push`, `+=` and `items = [...items, item]` do. */
+  accumulates: boolean;
   /** It has an assignment or a call whose target is not understood, or may be shared with outer code. */
   isOpaque: boolean;
   /** The outer variables and aliases that it writes. */
@@ -163,6 +165,12 @@ export function branchMayStoreSignal(code: unknown, helpers: string[], role: Rol
   const mayStore = ({ name, isMethod, getsValue, isStatement, isAwaited }: OuterCall): boolean =>
     !helpers.includes(name) && (isMethod || getsValue || (isStatement && !isAwaited));
   return code === "" || writes || writesAlias || isOpaque || calls.some(mayStore);
+}
+
+/** False if this code at most overwrites outer variables. The caller checks the `helpers` too. */
+export function mayCollect(code: string, helpers: string[], role: Role): boolean {
+  const { accumulates, isOpaque, calls } = analyse(code, role);
+  return code === "" || accumulates || isOpaque || calls.some((it) => it.getsValue && !helpers.includes(it.name));
 }
 
 /** True if the code calls an outer function without the context when it has its signal, as in `return stop()`. */
@@ -253,7 +261,10 @@ function analyse(code: unknown, role: Role): Analysis {
     const root = (before ?? after)!;
     const isInObject = /[.[]/.test(write);
     const isOuter = !names.isDeclaredAt(root, index);
-    return { root, isInObject, isOuter, isAlias: isInObject && !names.owned.has(root), end: index + write.length };
+    const end = index + write.length;
+    const value = statements.slice(end, endOfExpression(statements, end));
+    const overwrites = /^[\w$.#]+\s*=$/.test(write) && !variablesIn(value).includes(root);
+    return { root, isInObject, isOuter, isAlias: isInObject && !names.owned.has(root), end, overwrites };
   });
   const mayChangeShared = ({ 2: callee = "", 3: root = "" }: RegExpExecArray): boolean =>
     names.shared.has(root) && !names.isOfContext(callee) && !HARMLESS_METHOD.test(callee.split(".").at(-1)!);
@@ -261,6 +272,7 @@ function analyse(code: unknown, role: Role): Analysis {
     writes: targets.some(({ isOuter }) => isOuter),
     writesAlias: targets.some(({ isAlias }) => isAlias),
     writesAfterWait: targets.some(({ isOuter, end }) => isOuter && followsWait(text, end)),
+    accumulates: targets.some((it) => (it.isOuter || it.isAlias) && !it.overwrites),
     isOpaque:
       UNKNOWN_CHANGE.test(statements.replace(WRITE, blank)) ||
       UNKNOWN_CALL.test(text) ||

@@ -6,8 +6,11 @@
 //
 // A *consumer* is code that a signal's handler has woken. Its queue is invisible. So if one is stopped while it is not
 // idle, all signals of background code are listed, from the last moment at which all background code was idle.
+// `BusyConsumers` finds the signals of one that no signal has woken at its queue.
 import { scope } from "../scope.js";
 import { type Work, workOf } from "./beneficiaries.js";
+import { BusyConsumers, loopsBetweenIterations } from "./busy-consumers.js";
+import { isInItem, takeAt } from "./consumer-loops.js";
 import { blocksAround } from "./finished-blocks.js";
 import type { Cause, Handling, Origin } from "./listeners.js";
 import type { Observer } from "./promise-graph.js";
@@ -37,6 +40,7 @@ interface Stop {
   block: Step;
   reason: "cancel" | "failure";
   suspensions: Set<Suspension>;
+  loops: Step[];
   waits: Wait[];
 }
 
@@ -49,15 +53,19 @@ export class UnhandledSignals implements Observer {
   readonly #stops: Stop[] = [];
   /** The backlogs of the failed blocks. A redrive continues those, unless the function has gone on. */
   readonly #failures = new Map<Step, string[]>();
+  readonly #busy: BusyConsumers;
   #newest?: Handling;
   /** The first signal since all background code was idle. */
   #oldest?: Handling;
   #omittedChecks = 0;
 
-  constructor(private readonly replay: Replay) {}
+  constructor(private readonly replay: Replay) {
+    this.#busy = new BusyConsumers(replay);
+  }
 
-  get hasStops(): boolean {
-    return this.#stops.length > 0;
+  /** True if the end of this block must wait for the end of the turn, because code may become idle until then. */
+  delaysEndOf(block: Step): boolean {
+    return this.#stops.length > 0 || this.#backlogOfBusy(block).length > 0;
   }
 
   origin(): Origin {
@@ -71,7 +79,7 @@ export class UnhandledSignals implements Observer {
     const isPoll = pollTurn !== undefined;
     const suspension = { work: workOf(promise), place, turn: this.replay.turn, block, cause, isPoll };
     this.#suspensions.set(promise, suspension);
-    if (cause) owner.suspensions.add(suspension);
+    owner.suspensions.add(suspension);
   }
 
   onResume(promise: object): void {
@@ -91,10 +99,13 @@ export class UnhandledSignals implements Observer {
     if (isSignal && this.#oldest && this.#isAllIdle()) this.#oldest = undefined;
   }
 
-  onSignal(handling: Handling): void {
+  onSignal(step: Step, handling: Handling): void {
     // The result of the race passes it on.
     if (handling.block.spec.kind === "race") return;
-    if (!handling.isOfMain(this.replay.root)) handling.oldest = this.#oldest ??= handling;
+    if (!handling.isOfMain(this.replay.root)) {
+      handling.oldest = this.#oldest ??= handling;
+      this.#busy.onSignal(step, handling);
+    }
     if (this.#newest) this.#newest.next = handling;
     this.#newest = handling;
   }
@@ -102,15 +113,20 @@ export class UnhandledSignals implements Observer {
   /** Call it before the block is left, unless it returns. */
   onStop(block: Step, reason: Stop["reason"]): void {
     if (!block.block || !block.parent || !this.#newest) return;
-    this.#stops.push({ block, reason, suspensions: new Set(suspensionsIn(block)), waits: this.#waitsOf(block) });
+    const suspensions = new Set(suspensionsIn(block));
+    this.#stops.push({ block, reason, suspensions, loops: loopsBetweenIterations(block), waits: this.#waitsOf(block) });
   }
 
   /** Call it at the end of each turn. */
   review(): void {
-    for (const { block, reason, suspensions, waits } of this.#stops.splice(0)) {
-      const consumers = [...suspensions].filter((it) => !isAtIdlePlace(it) && isOfConsumer(it, block));
-      if (consumers.length === 0) continue;
-      const backlog = backlogOf(consumers.filter(unfinishedTest(waits)), block);
+    for (const stop of this.#stops.splice(0)) {
+      const { block, reason, suspensions, waits } = stop;
+      const consumers = [...suspensions].filter((it) => mayHandle(it) && isOfConsumer(it, block));
+      const backlog = [
+        ...this.#backlogOfBusy(block, stop),
+        ...(consumers.length > 0 ? backlogOf(consumers.filter(unfinishedTest(waits)), block) : []),
+      ];
+      if (backlog.length === 0) continue;
       if (reason === "cancel") this.#listBacklog(block, backlog);
       else this.#failures.set(block, backlog);
     }
@@ -130,9 +146,10 @@ export class UnhandledSignals implements Observer {
     this.onProgress(ending);
     // The worker that has recorded this return has made the reports.
     if (ending.isPast && ending.result && !ending.result.error) return;
+    this.#listBacklog(ending, this.#backlogOfBusy(ending));
     const suspensions = suspensionsIn(ending).filter((suspension) => {
       const { turn, block, cause } = suspension;
-      if (turn > lastTurn || isAtIdlePlace(suspension)) return false;
+      if (turn > lastTurn || !mayHandle(suspension)) return false;
       if (this.replay.listeners.isInBackground({ ...cause!, chain: () => block.chain() }, ending)) return true;
       // One signal may have woken both the ending code and a consumer.
       return isOfConsumer(suspension, ending, ending.main);
@@ -149,6 +166,19 @@ export class UnhandledSignals implements Observer {
     this.#listBacklog(ending, backlogOf(consumers, ending));
   }
 
+  /** Leaves out the code that continues as new, and each consumer that was woken at its queue, with its callers. */
+  #backlogOfBusy(ending: Step, stop?: Stop): string[] {
+    if (!this.#busy.hasSignals) return [];
+    const stopped = [...(stop?.suspensions ?? suspensionsIn(ending))];
+    const { root } = this.replay;
+    const woken = [...stopped, ...suspensionsIn(root)].filter((it) => hasWaitedForQueue(it, root));
+    const handlings = new Set(woken.map(({ cause }) => cause!.handling));
+    const works = [...this.continuing, ...woken.map(({ work }) => work)];
+    const callers = waitingCode(works.map((work) => ({ work, turn: 0 })));
+    const busy = stopped.filter(({ cause, work }) => !(cause && handlings.has(cause.handling)) && !callers.has(work));
+    return this.#busy.backlogOf(busy, stop?.loops ?? loopsBetweenIterations(ending), ending);
+  }
+
   /** The function holds these reports, because the node ignores those in a block that it has stopped. */
   #listBacklog(ending: Step, waits: string[]): void {
     const { root } = this.replay;
@@ -161,7 +191,7 @@ export class UnhandledSignals implements Observer {
     this.#omittedChecks = 0;
     const isMain = ({ cause, work }: Suspension): boolean =>
       cause!.handling.isOfMain(root) || work.owner.readers().has(root.main!);
-    const suspensions = suspensionsIn(root).filter((it) => !isAtIdlePlace(it) && !isMain(it));
+    const suspensions = suspensionsIn(root).filter((it) => mayHandle(it) && !isMain(it));
     return suspensions.length === 0 || !suspensions.some(unfinishedTest(this.#waitsOf(root)));
   }
 
@@ -206,8 +236,16 @@ interface Wait {
   signals?: string[];
 }
 
-function isAtIdlePlace({ place, cause }: Suspension): boolean {
-  return cause!.handling.idlePlaces.has(place);
+/** True if a signal has led to this code, and it is not back where that signal has woken it. */
+function mayHandle({ place, cause }: Suspension): boolean {
+  return !!cause && !cause.handling.idlePlaces.has(place);
+}
+
+/** False if a signal has woken it only at a gate before its loop, or in the middle of an item. */
+function hasWaitedForQueue(suspension: Suspension, root: Step): boolean {
+  const { place, cause } = suspension;
+  const isQueue = (it: string): boolean => it === place || (isInItem(it, place) && !takeAt(it)?.removes);
+  return !!cause && [...cause.handling.idlePlaces].some(isQueue) && isOfConsumer(suspension, root);
 }
 
 /** True if its signal has woken this code inside the block, or has woken the code that has started it. */
