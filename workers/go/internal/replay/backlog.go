@@ -15,6 +15,18 @@ type backlog struct {
 	active set[*coroutine]
 	// dropped maps the waits that are to be listed to the block of the stopped code.
 	dropped map[string]*Step
+	// stopped has the code that is yet to be probed, and probedSteps the cost of the probes so far.
+	stopped     []*stoppedCode
+	probedSteps int
+	// recordedPosition is that of the result after which the code has last requested a recorded step.
+	recordedPosition uint64
+}
+
+func (b *backlog) drop(it *receipt, stopped *coroutine) {
+	if b.dropped == nil {
+		b.dropped = map[string]*Step{}
+	}
+	b.dropped[it.wait] = stopped.block
 }
 
 // noteRun follows each run of a coroutine. The code of a block may be a listener too, but does not count as busy.
@@ -85,9 +97,11 @@ func (co *coroutine) openWakeups() iter.Seq2[*coroutine, *wakeup] {
 	}
 }
 
+func (r *Replay) mayHaveBacklog() bool { return !r.isTrial && (r.hasWakeups || len(r.receiptLog) > 0) }
+
 // dropBacklogIn runs when a block ends or is stopped.
 func (r *Replay) dropBacklogIn(step *Step) {
-	if !r.hasWakeups || r.isTrial {
+	if !r.mayHaveBacklog() {
 		return
 	}
 	stopper := r.current
@@ -107,7 +121,7 @@ func (r *Replay) dropBacklogIn(step *Step) {
 
 // dropBacklogOf runs when the code cancels a background coroutine.
 func (r *Replay) dropBacklogOf(cancelled *coroutine) {
-	if !r.hasWakeups || r.isTrial {
+	if !r.mayHaveBacklog() {
 		return
 	}
 	for _, co := range coroutinesIn(cancelled.block) {
@@ -122,25 +136,25 @@ func (r *Replay) dropBacklogOf(cancelled *coroutine) {
 func (co *coroutine) dropBacklog(stopper *coroutine) {
 	b := &co.replay.backlog
 	co.finishHandling(signalsOf(co.awaited))
+	co.noteStopped(stopper)
 	for consumer, w := range co.openWakeups() {
 		if consumer != co && (stopper.descendsFrom(consumer) || !co.worksFor(consumer)) {
 			continue
 		}
-		mayBeQueued := func(it *receipt) bool {
-			return it.receiver != consumer && !it.receiver.isMainAround(consumer) && !it.receiver.isMainAround(stopper)
-		}
+		mayBeQueued := func(it *receipt) bool { return it.mayBeQueued(consumer, stopper) }
 		// If the main code has woken it, it has a listener's item only once it has taken a further one.
 		later := co.replay.receiptLog[min(w.logged, w.passed):w.passed]
 		if !slices.ContainsFunc(w.receipts, mayBeQueued) && !slices.ContainsFunc(later, mayBeQueued) {
 			continue
 		}
-		if b.dropped == nil {
-			b.dropped = map[string]*Step{}
-		}
 		for _, it := range filter(slices.Concat(w.receipts, b.receipts.sorted()), mayBeQueued) {
-			b.dropped[it.wait] = co.block
+			b.drop(it, co)
 		}
 	}
+}
+
+func (it *receipt) mayBeQueued(consumer, stopper *coroutine) bool {
+	return it.receiver != consumer && !it.receiver.isMainAround(consumer) && !it.receiver.isMainAround(stopper)
 }
 
 // isMainAround is true for the code of a block that contains the other coroutine.
@@ -151,6 +165,7 @@ func (co *coroutine) isMainAround(other *coroutine) bool {
 // listDropped lists in the function's own scope, because the node ignores a step in a block that it has stopped.
 // It waits for the result of a failed block: if the function fails too, a redrive continues the consumer.
 func (r *Replay) listDropped() {
+	r.dropQueued()
 	var waits []string
 	for wait, block := range r.backlog.dropped {
 		if !r.isFailing(block) {

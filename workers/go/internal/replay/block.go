@@ -74,6 +74,7 @@ func (r *Replay) onOutcome(co *coroutine, outcome Outcome) {
 	step.block.coroutines.delete(co)
 	co.passOnHandling()
 	switch {
+	case r.probe != nil && r.probe.onOutcome(co, &outcome):
 	case outcome.IsPanic:
 		// It replaces the report of a deferred call that has used the Flow meanwhile.
 		r.fault = nil
@@ -135,6 +136,9 @@ func (r *Replay) end(step *Step, entry Entry) {
 		step.markFailed()
 	}
 	r.noteResult(step, entry)
+	if r.probe != nil {
+		r.probe.onEnd(step, entry)
+	}
 	if step == r.root {
 		r.reviewLastStops(entry)
 	}

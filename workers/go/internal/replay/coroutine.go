@@ -70,7 +70,7 @@ type coroutine struct {
 func (r *Replay) spawn(block *Step, future *Future, code Code) *coroutine {
 	co := &coroutine{
 		replay: r, id: lastCoroutineID.Add(1), code: code, block: block, parent: r.current, future: future,
-		path: block.key, consumer: consumer{checked: len(r.receiptLog)},
+		path: block.key, consumer: consumer{checked: len(r.receiptLog), startedAt: len(r.receiptLog)},
 	}
 	if future != nil && r.definition.HasSignals {
 		co.parent.children++
@@ -79,9 +79,14 @@ func (r *Replay) spawn(block *Step, future *Future, code Code) *coroutine {
 	if r.current != nil {
 		co.handling, co.receipts, co.inherited = r.current.handling, r.current.allReceipts(), r.current.held
 		co.hasSlept = r.current.hasSlept && !r.current.isMain()
-		co.parentWakeups = r.current.wakeups
+		if co.parentWakeups = r.current.wakeups; len(co.parentWakeups) > 0 {
+			co.idleAt = r.current.idleAt
+		}
 	} else {
 		co.handling, co.receipts = block.handling, block.receipts
+	}
+	if r.probe != nil && r.probe.isCode(co) {
+		r.probe.hasStarted = true
 	}
 	block.block.coroutines.add(co)
 	r.wake(co)
@@ -257,6 +262,9 @@ func (r *Replay) WaitUntil(condition func() bool) {
 		if at = currentPlace(); co.firstPlace == 0 {
 			co.firstPlace, co.startsWithCondition = at, len(co.ownReceipts()) == 0
 		}
+	}
+	if r.probe != nil {
+		r.probe.onCondition(co, at)
 	}
 	if condition() {
 		co.onPass(at)

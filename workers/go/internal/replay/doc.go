@@ -22,6 +22,7 @@
 //	unfinished.go           signals whose handling the end of a block stops
 //	wakeup.go               signals that code takes on in WaitUntil
 //	backlog.go              signals that a stopped consumer may have in its queue
+//	busy.go, probe.go       the same for a consumer that has never had to wait
 //	held.go, helpers.go     signals that background code has received
 //	unused.go, trial.go     trials that show which of those have had no effect
 //	inserted.go             the place of a late step's result

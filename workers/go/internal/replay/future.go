@@ -248,6 +248,9 @@ func (f *Future) Cancel() {
 	if f.race != nil && f.race.finished == 0 && !f.race.isCancelled {
 		co.misuse("the code at %s cancels %s, which is a branch of a race; cancel the race", source, f)
 	}
+	if p := f.replay.probe; p != nil && p.sparesFrom(f) {
+		return
+	}
 	co.noteCancel(f)
 	f.cancel()
 	co.exitIfStopped()

@@ -107,6 +107,8 @@ type Replay struct {
 	log           stepLog
 	// script is set in a trial of the log.
 	script *script
+	// probe is set in a trial that lets stopped code go on.
+	probe *probe
 	// turnSignals has the signals of the coroutine that has received the newest result.
 	turnSignals *heldList
 	reviews     []*review

@@ -71,10 +71,14 @@ func (r *Replay) request(co *coroutine, parent *Step, op *Operation) *Step {
 		step.spec.Digest = op.FormerDigest
 	}
 	r.noteCall(step, op)
+	if r.probe != nil {
+		r.probe.onRequest(step)
+	}
 	step.returnsSignal = record == nil || record.Spec.ReturnsSignal
 	if record != nil {
 		step.isSkipped, step.isConfirmed = record.Spec.Digest == skipped && op.Late != NotLate, true
 		r.compare(step, record, isFormer)
+		r.backlog.recordedPosition = r.log.position
 	} else if len(op.Payload) > r.MaxPayloadBytes { // The limit may have been higher when a step was recorded.
 		co.misuse("%s: %s", where(), r.tooLarge("input", op.Payload))
 	} else {

@@ -28,6 +28,7 @@ func (r *Replay) noteRequest(step *Step) {
 	}
 	for co := step.owner; co != nil; co = co.parent {
 		note(&co.hasActed, &co.signals)
+		co.actsFirst = co.actsFirst || len(co.signals) == 0
 		for _, w := range co.wakeups {
 			w.hasEffect = w.hasEffect || kind.isEffect()
 		}

@@ -147,7 +147,8 @@ func (r *Replay) entersInScript(step *Step) bool {
 	if logged == nil {
 		return true
 	}
-	return logged.wasEntered && !logged.isSkipped && !(r.definition.HasIsolatedBlocks && logged.isDelivered)
+	isFinished := logged.isDelivered && (r.probe == nil || r.script.results[step.key] != nil)
+	return logged.wasEntered && !logged.isSkipped && !(r.definition.HasIsolatedBlocks && isFinished)
 }
 
 // queueScripted runs at the request of a step, and again when its code has ended. A block that the trial enters

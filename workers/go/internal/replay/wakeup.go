@@ -51,13 +51,19 @@ type consumer struct {
 	checked int
 	// hasSlept means that it has slept on its own, as a poll does, and no listener has woken it since.
 	hasSlept bool
+	// hasPassed means that it has found its first condition true without a wakeup, and has not been idle since.
+	hasPassed bool
+	// actsFirst means that it has begun an action before any wait for a signal.
+	actsFirst bool
+	// startedAt is the length of the receipt log at its start, and idleAt when it last came back to an empty queue.
+	startedAt, idleAt int
 }
 
 // logReceipt omits the signals of the main code until a queue can have them, so that a long loop keeps none.
 func (r *Replay) logReceipt(it *receipt, receiver *coroutine) {
 	it.turn = r.turn
 	it.index = len(r.receiptLog)
-	if r.hasWakeups || !receiver.isMain() {
+	if r.hasWakeups || !receiver.isMain() || receiver.parent != nil && !r.definition.HasIsolatedBlocks {
 		r.receiptLog = append(r.receiptLog, it)
 	}
 }
@@ -99,6 +105,7 @@ func (co *coroutine) onPass(at place) {
 	if at != co.firstPlace {
 		return
 	}
+	co.hasPassed = co.hasPassed || !slices.ContainsFunc(co.wakeups, (*wakeup).isInBackground)
 	isOpen := func(it *receipt) bool { return it.isInBackground() && !(co.startsWithCondition && it.receiver == co) }
 	if !co.hasSlept && !slices.ContainsFunc(co.allReceipts(), isOpen) {
 		isQueued := func(it *receipt) bool { return it.isInBackground() && !it.hasEffect }
@@ -112,6 +119,9 @@ func (co *coroutine) onPass(at place) {
 // onBlock finishes the wakeup at this place and all later ones, also in the code that has started this coroutine.
 func (co *coroutine) onBlock(at place) {
 	co.replay.noteCauses(co)
+	if co.hasPassed && at == co.firstPlace {
+		co.noteIdle()
+	}
 	for owner := co; owner != nil; owner = owner.parent {
 		index := slices.IndexFunc(owner.wakeups, func(w *wakeup) bool { return w.place == at })
 		if index < 0 {
@@ -119,10 +129,21 @@ func (co *coroutine) onBlock(at place) {
 		}
 		finished := owner.wakeups[index]
 		owner.wakeups = owner.wakeups[:index:index]
+		if index == 0 {
+			owner.noteIdle()
+		}
 		isOlder := func(it *receipt) bool { return it.turn <= finished.turn && !slices.Contains(finished.receipts, it) }
 		for heir := co; heir != owner.parent; heir = heir.parent {
 			heir.receipts, heir.handling = filter(heir.receipts, isOlder), finished.previous
 		}
+	}
+}
+
+// noteIdle also applies to the code that waits for this coroutine.
+func (co *coroutine) noteIdle() {
+	co.hasPassed, co.idleAt = false, len(co.replay.receiptLog)
+	if co.parent != nil && slices.Contains(co.outerFuture().waiters, co.parent) {
+		co.parent.noteIdle()
 	}
 }
 
