@@ -3,22 +3,25 @@
 The SDK cannot see which signals are in which queue. So a run has one *backlog*: the signals that its background code
 has received since all of that code was last idle at once. If a consumer is stopped in the middle of an item, the whole
 backlog is listed, except the signals that the main code or that consumer has waited for itself.
+
+`wakeups` finds the consumers that a signal has woken, and `queues` those whose code takes from a queue of signals.
 """
 
 import asyncio
 from collections.abc import Callable, Iterable
-from dataclasses import replace
 from types import CodeType
 from typing import TYPE_CHECKING, Any
-from weakref import WeakKeyDictionary, WeakSet
+from weakref import WeakSet
 
+from .background import WAITS
 from .loop import Scope
 from .names import name_path, with_earlier_instances
+from .queues import Queues
 from .signals import unhandled_entry
 from .step import Request
 from .task import Task, current_task
 from .unfinished import Idleness, tasks_in
-from .wakeups import Wakeup, consumer_of, is_looping, queue_of
+from .wakeups import Wakeup, consumer_of, has_steps_ahead, is_looping, queue_of
 
 if TYPE_CHECKING:
     from .listeners import Handling
@@ -34,11 +37,11 @@ class Backlog:
         # The tasks that were not idle at their last review, and those that have run since.
         self._busy: set[Task] = set()
         self._resumed: WeakSet[Task] = WeakSet()
-        # The first wakeups at queues, by the name path of the scope and the code of the task.
-        self._wakeups: dict[tuple[str, object], Wakeup] = {}
-        # The queues that background signals have filled, and the sizes of those that only the main code has.
+        # The queues at which background signals have woken a consumer.
         self._signal_queues: WeakSet[asyncio.Queue[Any]] = WeakSet()
-        self._sizes: WeakKeyDictionary[asyncio.Queue[Any], int] = WeakKeyDictionary()
+        self._queues = Queues(replay)
+        # The consumers that a timeout has interrupted. It has stopped those that do not go on with their queue.
+        self._interrupted: dict[Task, None] = {}
         # The tasks that other code has cancelled.
         self._cancelled: WeakSet[Task] = WeakSet()
         # The turn in which the newest result was requested, and the task that it has interrupted as a timeout.
@@ -58,26 +61,13 @@ class Backlog:
         self._request_turn, self._timed_out = request.turn, None
 
     def wake(self, task: Task, wakeup: Wakeup) -> None:
-        if wakeup.queue and not task.wakeup:
-            self._wakeups[_role_of(task)] = wakeup
         if wakeup.queue and self._is_background(wakeup.handling):
             self._signal_queues.add(wakeup.queue)
-        elif wakeup.queue:
-            self._sizes.setdefault(wakeup.queue, 0)
         task.wakeup = wakeup
 
-    def note_growth(self, cause: Handling | None) -> None:
-        """A listener can fill a queue while its consumer is busy with an item of the main code."""
-        for queue, size in list(self._sizes.items()):
-            if queue.qsize() > size and self._is_background(cause):
-                self._signal_queues.add(queue)
-            self._sizes[queue] = queue.qsize()
-
     def note_resume(self, task: Task) -> None:
-        # The successor of a consumer, as in the next iteration, finds its items without being woken.
-        if self._wakeups and task.created_turn == self._replay.turn and (known := self._wakeups.get(_role_of(task))):
-            task.wakeup = task.wakeup or replace(known, handling=None, turn=task.created_turn)
-        if task.handling or task.wakeup:
+        self._queues.note_resume(task, self._signals_of(task))
+        if task.handling or task.wakeup or task.consumer:
             self._resumed.update(task.lineage())
         # A listener can queue a signal after it has looked idle, for example at a timeout.
         for handling in (task.interrupted, task.handling):
@@ -90,13 +80,18 @@ class Backlog:
         is_timeout = caller is asyncio.Timeout._on_timeout.__code__  # type: ignore[attr-defined]
         self._timed_out = task if is_timeout else self._timed_out
         is_own_group = caller is asyncio.TaskGroup._on_task_done.__code__
-        if task.scope.is_closed or is_own_group or task is current_task() or not self._handlings:
+        if task.scope.is_closed or is_own_group or task is current_task():
+            return
+        self._find_consumers()
+        if not self._handlings:
             return
         consumer, canceller = consumer_of(task), current_task() or self._timed_out
         scope = (canceller or task).scope
         if (queue := queue_of(task)) and queue.qsize():
             self._make_due([task], scope)  # It was woken, but has not run yet.
-        if not consumer or not consumer.wakeup or (is_timeout and self._request_turn >= consumer.wakeup.turn):
+        if is_timeout and task.has_items and self._queues.is_in_loop(task):
+            self._interrupted[task] = None
+        if not consumer or (is_timeout and not (consumer.wakeup and self._request_turn < consumer.wakeup.turn)):
             return
         is_own = task is not consumer and (not canceller or consumer_of(canceller) is consumer)
         if is_own and (consumer not in self._cancelled or task.is_raced):
@@ -108,10 +103,11 @@ class Backlog:
 
     def stop(self, scope: Scope) -> None:
         """Precedes the close of a block that has not returned."""
-        if not scope.parent or scope.parent.is_closed or not self._handlings:
+        if not (around := scope.parent) or around.is_closed:
             return
-        around = scope.parent
-        self._make_due(self._stopped_in(scope, lambda _, it: self._may_take_signals(it, around)), around)
+        self._find_consumers()
+        if self._handlings:
+            self._make_due(self._stopped_in(scope, lambda _, it: self._may_take_signals(it, around)), around)
 
     def end(self, scope: Scope, is_handler: Callable[[Task], bool], ending: Task | None) -> None:
         """Precedes the entry that returns from the scope."""
@@ -120,8 +116,10 @@ class Backlog:
             wakeup = task.wakeup if task is consumer else None
             if task is ending or (wakeup and task in self._cancelled and not wakeup.is_in_loop(task)):
                 return False
-            return bool(wakeup and wakeup.queue in self._signal_queues) or is_handler(task)
+            has_source = task.has_items or (task is not consumer and consumer.is_taker)
+            return has_source or bool(wakeup and wakeup.queue in self._signal_queues) or is_handler(task)
 
+        self._find_consumers()
         self._make_due(self._stopped_in(scope, is_stopped), scope)
 
     def list_due(self, ending: Scope) -> None:
@@ -142,6 +140,11 @@ class Backlog:
 
     def review(self) -> None:
         """Runs after each turn."""
+        self._find_consumers()
+        for task in [it for it in self._interrupted if it.has_finished or not it.cancelling()]:
+            del self._interrupted[task]
+            if not task.scope.is_closed and not self._queues.is_in_loop(task):
+                self._make_due([task], task.scope)
         # If a failure ends the function, a redrive continues its consumers.
         root = self._replay.root
         blocks = (it.inner for it in self._replay.open.values() if it.inner)
@@ -149,20 +152,35 @@ class Backlog:
             self.list_due(root)
         if self._handlings and self._is_all_idle():
             self._handlings.clear()
+        self._queues.forget_taken_signals()
+
+    def _signals_of(self, task: Task) -> dict[Handling, None] | None:
+        """The signals that the task may put into a queue. A consumer may pass on any of the backlog."""
+        if self._replay.is_trial:
+            return None
+        if task.consumer or task.has_items or (task.has_source and not task.is_main_code):
+            return self._handlings or None
+        own = [it for it in (task.interrupted, task.handling) if it and self._is_background(it)]
+        return dict.fromkeys(it for handling in own for it in handling.round) or None
+
+    def _find_consumers(self) -> None:
+        self._handlings |= self._queues.review()
 
     def _is_background(self, handling: Handling | None) -> bool:
         return bool(handling and not handling.is_of_body(self._replay.root))
 
     def _may_take_signals(self, task: Task, stopping: Scope) -> bool:
         """False for code that an event has woken for a single job, or that only the main code gives work."""
+        if task.is_taker:
+            return True
         if not (wakeup := task.wakeup) or wakeup.queue:
             return bool(wakeup and wakeup.queue in self._signal_queues)
-        if not (wakeup.handling and task.parent) or wakeup.handling.is_of_main(stopping):
+        if not task.parent or wakeup.handling.is_of_main(stopping):
             return False
         return wakeup.is_in_loop(task) if task.is_main_code else is_looping(task)
 
     def _is_all_idle(self) -> bool:
-        if any(it.queue and it.queue.qsize() and it.queue in self._signal_queues for it in self._wakeups.values()):
+        if self._queues.has_busy_consumer or any(it.qsize() for it in self._signal_queues):
             return False
         if any(it not in self._resumed and not it.is_abandoned for it in self._busy):
             return False
@@ -178,29 +196,33 @@ class Backlog:
         receiver = task.handling and task.handling.receiver
         if receiver and not receiver.is_main_code and idleness.is_handling(task):
             return True
-        if (consumer := consumer_of(task)) is task:
-            return self._is_in_item(task, idleness)
-        return bool(consumer and idleness.is_handling(task) and self._may_take_signals(consumer, task.scope))
+        if not (consumer := consumer_of(task)) or not self._is_in_item(task, idleness):
+            return False
+        return consumer is task or (task not in idleness.given_up and self._may_take_signals(consumer, task.scope))
 
     def _stopped_in(self, scope: Scope, is_stopped: Callable[[Task, Task], bool]) -> list[Task]:
         """The tasks that are in the middle of an item. A consumer outside the scope goes on with its own."""
+        interrupted = [it for it in self._interrupted if scope in it.scope.chain()]
         running = current_task() if self._replay.loop.is_running() else None
         tasks = [it for it in tasks_in(self._replay, scope) if it is not running]
         consumers = {task: it for task in tasks if (it := consumer_of(task)) and scope in it.scope.chain()}
         if not consumers:
-            return []
+            return interrupted
         idleness = Idleness(self._replay, tasks)
         candidates = (task for task, it in consumers.items() if task is it or task not in idleness.given_up)
-        return [it for it in candidates if self._is_in_item(it, idleness) and is_stopped(it, consumers[it])]
+        return interrupted + [
+            it for it in candidates if self._is_in_item(it, idleness) and is_stopped(it, consumers[it])
+        ]
 
     def _is_in_item(self, task: Task, idleness: Idleness) -> bool:
-        wakeup = task.wakeup
-        if not wakeup or consumer_of(task) is not task:
-            return task not in idleness.idle
-        if wakeup.is_idle(task):
+        if task.has_items:
+            return True
+        if consumer_of(task) is not task:
+            if task.handling:
+                return task not in idleness.idle
+            return has_steps_ahead(task) or any(it.kind not in WAITS for it in idleness.graph.steps_below(task))
+        if not (wakeup := task.wakeup) or wakeup.is_idle(task):
             return False
-        if not wakeup.handling:
-            return wakeup.precedes(task)
         if task not in idleness.idle:
             return True
         # At a wait for a signal, a consumer looks like a listener that the main code has enabled with an event.
@@ -214,7 +236,7 @@ class Backlog:
         """The code in `scope` has stopped these tasks."""
         if not (consumers := list(dict.fromkeys(consumer_of(it) or it for it in stopped))):
             return
-        first = (it.wakeup.handling for it in consumers if it.wakeup and it.wakeup.handling)
+        first = (it.wakeup.handling for it in consumers if it.wakeup)
         handlings = (
             it
             for it in (*first, *self._handlings)
@@ -223,10 +245,6 @@ class Backlog:
         )
         self._due |= {key: it.scope for it in handlings for key in _keys_of(it) if key not in self.listed}
         self.listed.update(self._due)
-
-
-def _role_of(task: Task) -> tuple[str, object]:
-    return name_path(task.scope.key), getattr(task.get_coro(), "cr_code", None)
 
 
 def _keys_of(handling: Handling) -> list[str]:

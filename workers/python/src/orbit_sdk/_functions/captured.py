@@ -114,7 +114,7 @@ def _hides_state(kind: type) -> bool:
     """True if its objects are larger than their attributes explain, as those of most classes in C are."""
     if issubclass(kind, (*OPAQUE, *TRANSPARENT, *CONTAINERS, *IMMUTABLE)) or is_own(kind):
         return False
-    slots = sum(1 for _ in _slots(kind)) + (kind.__dictoffset__ > 0) + (kind.__weakrefoffset__ > 0)
+    slots = sum(1 for _ in slots_of(kind)) + (kind.__dictoffset__ > 0) + (kind.__weakrefoffset__ > 0)
     return kind.__basicsize__ > object.__basicsize__ + slots * POINTER_BYTES or kind.__itemsize__ > 0
 
 
@@ -122,7 +122,7 @@ def is_own(kind: type) -> bool:
     return str(kind.__module__).startswith("orbit_sdk.")
 
 
-def _slots(kind: type) -> Iterator[Any]:
+def slots_of(kind: type) -> Iterator[Any]:
     for base in kind.__mro__:
         yield from filter(inspect.ismemberdescriptor, vars(base).values() if "__slots__" in vars(base) else ())
 
@@ -168,7 +168,7 @@ def _attributes(value: Any) -> list[Any]:
     found: list[Any] = []
     with suppress(AttributeError):
         found += islice(object.__getattribute__(value, "__dict__").values(), MAX_MEMBERS)
-    for slot in _slots(type(value)):
+    for slot in slots_of(type(value)):
         with suppress(AttributeError):
             found.append(slot.__get__(value))
     return found
@@ -188,7 +188,7 @@ def visible_state(body: object, shared: Container[int] = ()) -> tuple[list[objec
             break
         kind = type(value := pending.popleft())
         if isinstance(function := value.__func__ if type(value) is MethodType else value, FunctionType):
-            names |= _names_in(function.__code__)
+            names |= names_in(function.__code__)
         if issubclass(kind, (*IMMUTABLE, Enum)):
             values.append(value)
         elif issubclass(kind, asyncio.Future):
@@ -208,9 +208,9 @@ def _named_members(value: Any, names: set[str]) -> list[Any]:
     added = names.copy()
     while added:
         members = (getattr(it := inspect.getattr_static(kind, name, None), "fget", it) for name in added)
-        added = {name for it in members if type(it) is FunctionType for name in _names_in(it.__code__)} - names
+        added = {name for it in members if type(it) is FunctionType for name in names_in(it.__code__)} - names
         names |= added
-    fields = {slot.__name__ for slot in _slots(kind)}
+    fields = {slot.__name__ for slot in slots_of(kind)}
     with suppress(AttributeError):
         fields.update(object.__getattribute__(value, "__dict__"))
     found = []
@@ -221,8 +221,8 @@ def _named_members(value: Any, names: set[str]) -> list[Any]:
 
 
 @functools.lru_cache(maxsize=1000)
-def _names_in(code: CodeType) -> frozenset[str]:
-    inner = (_names_in(it) for it in code.co_consts if type(it) is CodeType)
+def names_in(code: CodeType) -> frozenset[str]:
+    inner = (names_in(it) for it in code.co_consts if type(it) is CodeType)
     return frozenset(code.co_names).union((it for it in code.co_consts if type(it) is str), *inner)
 
 

@@ -276,7 +276,7 @@ class Listeners:
         """Begins a wakeup if the code of a signal resumes a consumer that has no unfinished item."""
         requester, wakeup = self._requester, task.wakeup
         is_own_result = requester and (requester is task or (requester.has_finished and task in requester.lineage()))
-        is_handler = not (wakeup and wakeup.handling) and task.handling and task.handling.is_owned_by(task)
+        is_handler = not wakeup and task.handling and task.handling.is_owned_by(task)
         if is_own_result or is_handler or task.created_turn == self._replay.turn:
             return
         if not wakeup or wakeup.is_idle(task) or not wakeup.is_in_loop(task):
@@ -347,7 +347,6 @@ class Listeners:
 
     def review(self) -> bool:
         """Runs when the code is blocked. True if it has ended a scope."""
-        self.backlog.note_growth(self._delivered)
         return any(self.end_if_idle(scope) for scope in list(self._endings))
 
     def is_busy(self, request: Request, ending: Scope) -> bool:

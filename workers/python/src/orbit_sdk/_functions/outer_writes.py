@@ -53,7 +53,7 @@ def plainly_writes_outside(body: object) -> bool:
 def may_write_when_resumed(coroutine: Any) -> bool:
     """Judges a suspended coroutine, and those that it awaits. Any of their variables may refer to outer state."""
     search = _Search()
-    for frame in _own_frames(coroutine):
+    for frame in own_frames(coroutine):
         search.visit_code(frame.f_code, frame.f_locals, frame.f_globals)
     return search.may_write
 
@@ -62,7 +62,7 @@ def plainly_writes_when_resumed(coroutine: Any) -> bool:
     """Only closures and the coroutine's arguments count as outer state, so a batch in a local variable does not."""
     search = _Search()
     outer: list[object] = []
-    for depth, frame in enumerate(_own_frames(coroutine)):
+    for depth, frame in enumerate(own_frames(coroutine)):
         names = _inputs_of(frame.f_code) if depth == 0 else frame.f_code.co_freevars
         variables = {
             name: value for name, value in frame.f_locals.items() if name in names or any(value is it for it in outer)
@@ -72,8 +72,8 @@ def plainly_writes_when_resumed(coroutine: Any) -> bool:
     return search.plainly_writes
 
 
-def _own_frames(coroutine: Any) -> Iterator[FrameType]:
-    return (frame for frame in frames_of(coroutine) if not _is_library(frame.f_globals.get("__name__")))
+def own_frames(coroutine: Any) -> Iterator[FrameType]:
+    return (frame for frame in frames_of(coroutine) if not is_library(frame.f_globals.get("__name__")))
 
 
 def _inputs_of(code: CodeType) -> tuple[str, ...]:
@@ -177,7 +177,7 @@ class _Search:
         elif isinstance(value, type):
             self._has_unknown_call |= _has_own_constructor(value)
         else:
-            self._has_unknown_call |= callable(value) and not _is_library(type(value).__module__)
+            self._has_unknown_call |= callable(value) and not is_library(type(value).__module__)
 
     def _visit_captured(self, value: Any, load: _Load) -> None:
         for name in load.attributes:
@@ -196,7 +196,7 @@ class _Search:
         self.visit(value)
 
     def _visit_method(self, owner: object, method: Any) -> None:
-        if isinstance(method, FunctionType) and not _is_library(method.__module__):
+        if isinstance(method, FunctionType) and not is_library(method.__module__):
             self._state.append(owner)
             self._visit_function(method, owner)
         else:
@@ -205,7 +205,7 @@ class _Search:
 
     def _visit_function(self, function: Any, owner: object = UNSET) -> None:
         identity, module = (id(function), id(owner)), getattr(function, "__module__", None)
-        if identity in self._helpers or _is_library(module):
+        if identity in self._helpers or is_library(module):
             return
         self._helpers.add(identity)
         if not isinstance(function, FunctionType) or len(self._helpers) > MAX_HELPERS:
@@ -229,14 +229,14 @@ def _has_own_constructor(kind: type) -> bool:
     """False for one that is built in, generated as for a dataclass, or that of a pydantic model."""
     methods = (getattr(kind, name, None) for name in ("__new__", "__init__", "__post_init__"))
     return any(
-        not (it.__code__.co_filename.startswith("<") or _is_library(it.__module__))
+        not (it.__code__.co_filename.startswith("<") or is_library(it.__module__))
         and it.__module__ not in ("enum", "pydantic.main")
         for it in methods
         if isinstance(it, FunctionType)
     )
 
 
-def _is_library(module: object) -> bool:
+def is_library(module: object) -> bool:
     return str(module).lstrip("_").partition(".")[0] in LIBRARIES
 
 
@@ -256,7 +256,7 @@ def _scan(code: CodeType, outer: frozenset[str], summary: _Summary) -> None:
             if load is None or it.opname == "LOAD_SUPER_ATTR":
                 summary.loads.append(load := _Load(None, False, []))
             load.attributes.append(it.argval)
-            load.is_method_call = _is_method_call(it)
+            load.is_method_call = is_method_call(it)
             load = None if load.is_method_call else load
             continue
         load = None
@@ -288,20 +288,20 @@ def _without_action_arguments(instructions: Iterator[dis.Instruction]) -> Iterat
     """An action only passes its arguments on, and a step's body runs apart. Calls among the arguments remain."""
     for it in instructions:
         yield it
-        if _is_method_call(it) and it.argval in ACTIONS:
+        if is_method_call(it) and it.argval in ACTIONS:
             arguments = []
             for next_one in instructions:
-                if next_one.opname in CALLS and _span(next_one)[0] <= _span(it)[1]:
+                if next_one.opname in CALLS and span_of(next_one)[0] <= span_of(it)[1]:
                     break
                 arguments.append(next_one)
-            calls = [_span(call) for call in arguments if call.opname in CALLS]
-            yield from (part for part in arguments if any(start <= _span(part)[0] < end for start, end in calls))
+            calls = [span_of(call) for call in arguments if call.opname in CALLS]
+            yield from (part for part in arguments if any(start <= span_of(part)[0] < end for start, end in calls))
 
 
-def _is_method_call(it: dis.Instruction) -> bool:
+def is_method_call(it: dis.Instruction) -> bool:
     return it.opname in ATTRIBUTE_LOADS and "NULL|self" in it.argrepr
 
 
-def _span(instruction: dis.Instruction) -> tuple[tuple[int, int], tuple[int, int]]:
+def span_of(instruction: dis.Instruction) -> tuple[tuple[int, int], tuple[int, int]]:
     it = instruction.positions or dis.Positions()
     return (it.lineno or 0, it.col_offset or 0), (it.end_lineno or 0, it.end_col_offset or 0)

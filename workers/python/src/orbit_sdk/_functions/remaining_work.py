@@ -11,7 +11,7 @@ that it never leaves is a listener of its own, so only the variables count there
 
 import dis
 import functools
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from types import CodeType, FrameType
 
 from .captured import is_own
@@ -33,7 +33,7 @@ def has_work(frame: FrameType, received_at: int | None) -> bool:
 @functools.lru_cache(maxsize=1000)
 def _rest(code: CodeType, offset: int, received_at: int | None) -> tuple[bool, frozenset[str]]:
     """Whether the rest acts, and the variables that it reads and that the signal may have set."""
-    flow = _Flow(code)
+    flow = flow_of(code)
     now, origin = flow.await_at(offset), None if received_at is None else flow.await_at(received_at)
     if origin is None:
         arguments = set(code.co_varnames[: code.co_argcount + code.co_kwonlyargcount]) - {"self"}
@@ -49,22 +49,47 @@ def _rest(code: CodeType, offset: int, received_at: int | None) -> tuple[bool, f
 @functools.lru_cache(maxsize=1000)
 def may_reach(code: CodeType, offset: int, target: int) -> bool:
     """True if the await at `offset` can lead to the one at `target`."""
-    flow = _Flow(code)
+    flow = flow_of(code)
     return flow.await_at(target) in flow.after(flow.await_at(offset), set())
 
 
 @functools.lru_cache(maxsize=1000)
 def may_return(code: CodeType, offset: int) -> bool:
-    flow = _Flow(code)
+    flow = flow_of(code)
     return any(flow.instructions[index].opname == "RETURN_VALUE" for index in flow.after(flow.await_at(offset), set()))
 
 
-class _Flow:
+def has_work_ahead(frames: Sequence[tuple[FrameType, Sequence[int]]]) -> bool:
+    """True if suspended code can await an action for its item. Each frame comes with the positions that take one."""
+    for frame, takes in reversed(frames):
+        flow = flow_of(frame.f_code)
+        now = flow.await_at(frame.f_lasti)
+        ahead = flow.after(now, {now, *takes}) - {now, *takes}
+        if any(flow.is_await(it) and flow.acts(it) for it in ahead if it > min(takes, default=0)):
+            return True
+        if all(flow.instructions[it].opname != "RETURN_VALUE" for it in ahead):
+            break
+    return False
+
+
+@functools.lru_cache(maxsize=1000)
+def flow_of(code: CodeType) -> Flow:
+    return Flow(code)
+
+
+class Flow:
     """The control flow of a function, without its exception handlers. Positions are indexes of instructions."""
 
     def __init__(self, code: CodeType) -> None:
         self.instructions = list(dis.get_instructions(code))
         self._indexes = {it.offset: index for index, it in enumerate(self.instructions)}
+
+    def position_of(self, offset: int) -> int:
+        return self._indexes[offset]
+
+    def is_await(self, index: int) -> bool:
+        """False for the two of an `async with`."""
+        return self.instructions[index].opname == "GET_AWAITABLE" and not self.instructions[index].arg
 
     def await_at(self, offset: int) -> int:
         awaits = (i for i, it in enumerate(self.instructions) if it.opname == "GET_AWAITABLE" and it.offset <= offset)

@@ -37,6 +37,13 @@ class Task(asyncio.Task[Any]):
         self.woken_at: Place = ()
         # Set once the handler of a signal has woken it, as it does the consumer of a queue.
         self.wakeup: Wakeup | None = None
+        # True if its code takes items from a queue of signals, and if it may hold one or has left some there.
+        self.has_source = False
+        self.has_items = False
+        # The newest signal that it has waited for in the middle of such an item.
+        self.item_signal: Handling | None = None
+        # The last turn in which it has removed an item from such a queue.
+        self.take_turn = 0
         # The consumer that has started it for an item.
         self.consumer: Task | None = self.parent.consumer if self.parent else None
         if self.parent and self.parent.wakeup and not self.parent.is_main_code:
@@ -83,6 +90,11 @@ class Task(asyncio.Task[Any]):
         while task:
             yield task
             task = task.parent
+
+    @property
+    def is_taker(self) -> bool:
+        """True if it takes items from a queue of signals, or has done so."""
+        return self.has_source or bool(self.take_turn)
 
     @property
     def has_finished(self) -> bool:

@@ -14,7 +14,7 @@ from .names import name_path
 from .remaining_work import has_work
 from .step import LIBRARY_MODULES, Request
 from .task import Task, WatchedGather
-from .wakeups import is_at_queue, place_of
+from .wakeups import is_at_queue, is_for_one_item, place_of
 
 if TYPE_CHECKING:
     from .listeners import Handling
@@ -42,7 +42,7 @@ class Idleness:
     """The state of some tasks, and of the helpers that they await."""
 
     def __init__(self, replay: Replay, tasks: Iterable[Task]) -> None:
-        graph = _WaitGraph(replay)
+        graph = self.graph = WaitGraph(replay)
         self.given_up: set[Task] = set()
         self.idle: set[Task] = set()
         for task in tasks:
@@ -64,7 +64,7 @@ def _has_lost_for(task: Task, handling: Handling) -> bool:
     return task.is_abandoned and not (handling.task and task in handling.task.lineage())
 
 
-class _WaitGraph:
+class WaitGraph:
     """Leads from each task to the tasks and steps that it awaits."""
 
     def __init__(self, replay: Replay) -> None:
@@ -73,6 +73,10 @@ class _WaitGraph:
 
     def tasks_below(self, task: Task) -> list[Task]:
         return [it for it in self._below(task) if isinstance(it, Task)]
+
+    def steps_below(self, task: Task) -> list[Request]:
+        """Without the open blocks, which their own steps stand for."""
+        return [it for it in self._below(task) if isinstance(it, Request) and not it.inner]
 
     def is_idle(self, task: Task) -> bool:
         tasks = self.tasks_below(task)
@@ -130,7 +134,11 @@ def _has_remaining_work(task: Task) -> bool:
 
 
 def _is_idle_consumer(task: Task) -> bool:
-    if task.wakeup and task.wakeup.handling and task.wakeup.is_idle(task):
+    if is_for_one_item(task):
+        return False
+    if task.wakeup and task.wakeup.is_idle(task):
+        return True
+    if task.handling and task.handling is task.item_signal and task.has_source and not task.has_items:
         return True
     if not task.handling or any(it is task.handling.task for it in task.lineage()):
         return False

@@ -10,7 +10,8 @@ from types import CodeType
 from typing import TYPE_CHECKING, Any
 
 from .captured import frames_of
-from .remaining_work import may_reach, may_return
+from .outer_writes import own_frames
+from .remaining_work import has_work_ahead, may_reach, may_return
 from .task import Task
 
 if TYPE_CHECKING:
@@ -37,19 +38,29 @@ def queue_of(task: Task) -> asyncio.Queue[Any] | None:
     return frames[-1].f_locals["self"] if frames and frames[-1].f_code is asyncio.Queue.get.__code__ else None
 
 
+def has_steps_ahead(task: Task) -> bool:
+    return has_work_ahead([(frame, ()) for frame in own_frames(task.get_coro())])
+
+
+def is_for_one_item(task: Task) -> bool:
+    """True for a task of a consumer that has steps left and can end. A queue or a condition only delays its item."""
+    if not task.consumer or (task.is_main and task.scope.kind == "iteration"):
+        return False
+    return all(may_return(it.f_code, it.f_lasti) for it in own_frames(task.get_coro())) and has_steps_ahead(task)
+
+
 def consumer_of(task: Task) -> Task | None:
     """The task itself if it gets items, or else the consumer that has started it."""
     wakeup = task.wakeup
-    is_consumer = wakeup and (not task.consumer or task.scope.kind == "iteration" or wakeup.is_in_loop(task))
-    return task if is_consumer else task.consumer
+    is_woken = wakeup and (not task.consumer or task.scope.kind == "iteration" or wakeup.is_in_loop(task))
+    return task if (is_woken or task.has_source) and not is_for_one_item(task) else task.consumer
 
 
 @dataclass
 class Wakeup:
     """The first signal whose handler has woken a task since that was last idle."""
 
-    # None if the task has only taken the place of a consumer with the same code.
-    handling: Handling | None
+    handling: Handling
     place: Place
     queue: asyncio.Queue[Any] | None
     turn: int
@@ -63,10 +74,6 @@ class Wakeup:
     def is_in_loop(self, task: Task) -> bool:
         """True if the task can come back to this place. A gate before its loop is no such place."""
         return _leads_to(place_of(task), self.place)
-
-    def precedes(self, task: Task) -> bool:
-        """True if the task may have passed this place."""
-        return _leads_to(self.place, place_of(task))
 
 
 def _leads_to(start: Place, end: Place) -> bool:
