@@ -16,7 +16,7 @@ from .remaining_work import flow_of, has_work_ahead
 from .takes import Take, takes_from
 from .task import Task, current_task
 from .unfinished import WaitGraph, tasks_in
-from .wakeups import is_for_one_item, queue_of
+from .wakeups import is_for_one_item, is_looping, queue_of
 
 if TYPE_CHECKING:
     from .listeners import Handling
@@ -222,7 +222,8 @@ class Source:
             return False
         if task.wakeup and task.wakeup.is_idle(task) and not must_have_taken:
             return False
-        if self.collection.size and self.is_drained:
+        # Code that takes only once would leave the other items anyway, unless a loop around it runs it again.
+        if self.collection.size and self.is_drained and (self.is_repeated or any(map(is_looping, task.lineage()))):
             return True
         if any(it.kind not in WAITS for it in steps):
             return True
