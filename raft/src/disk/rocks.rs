@@ -133,9 +133,8 @@ impl RocksDisk {
         self.db().set_options(options)
     }
 
-    /// Compacts a range, and aborts once this is the last handle.
-    pub(super) fn compact(&self, range: &KeyRange, last_level: BottommostLevelCompaction) {
-        compact(self.db(), range, last_level, || Arc::strong_count(&self.inner) == 1);
+    pub(super) fn is_last_handle(&self) -> bool {
+        Arc::strong_count(&self.inner) == 1
     }
 
     pub(super) fn blobs(&self) -> &BlobReclaimer {
@@ -248,7 +247,7 @@ impl Disk for RocksDisk {
     fn reclaim_range(&self, range: &KeyRange) {
         // Compact the range. Dropping whole table files would be cheaper, but would remove rows from views that are
         // still being read.
-        self.compact(range, BottommostLevelCompaction::ForceOptimized);
+        compact(self.db(), range, BottommostLevelCompaction::ForceOptimized, || self.is_last_handle());
         self.inner.blobs.begin_sweep(self);
     }
 

@@ -11,25 +11,21 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Compacts a range, and aborts once `is_unused` returns true. The bindings can only cancel all background work for
 /// good, which would fail the flushes of any remaining user.
-pub(super) fn compact(
-    db: &DB,
-    range: &KeyRange,
-    last_level: BottommostLevelCompaction,
-    is_unused: impl Fn() -> bool + Send,
-) {
+pub(super) fn compact(db: &DB, range: &KeyRange, last_level: BottommostLevelCompaction, is_unused: impl Fn() -> bool) {
     let mut options = CompactOptions::default();
     options.set_exclusive_manual_compaction(false);
     options.set_bottommost_level_compaction(last_level);
     std::thread::scope(|scope| {
-        let (_running, finished) = mpsc::channel::<()>();
+        let (running, finished) = mpsc::channel::<()>();
         scope.spawn(move || {
-            while finished.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
-                if is_unused() {
-                    return db.cancel_all_background_work(false);
-                }
-            }
+            db.compact_range_opt(Some(&range.from), Some(&range.to), &options);
+            drop(running);
         });
-        db.compact_range_opt(Some(&range.from), Some(&range.to), &options);
+        while finished.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+            if is_unused() {
+                return db.cancel_all_background_work(false);
+            }
+        }
     });
 }
 

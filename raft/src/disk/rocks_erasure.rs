@@ -16,6 +16,7 @@ use std::time::Duration;
 use rocksdb::BottommostLevelCompaction;
 use tokio::time::Instant;
 
+use super::rocks_compaction::compact;
 use super::rocks_options::COMPACTION_BYTES_MAX;
 use super::{KeyRange, RocksDisk};
 
@@ -186,8 +187,13 @@ impl Erasure<'_> {
 
     fn compact(&self, range: &KeyRange, last_level: BottommostLevelCompaction) -> Result<()> {
         let start = Instant::now();
-        self.disk.compact(range, last_level);
+        compact(self.disk.db(), range, last_level, || self.is_abandoned());
         self.pause(start.elapsed() * PAUSE_FACTOR)
+    }
+
+    /// True if nobody waits for the erasure or uses the database.
+    fn is_abandoned(&self) -> bool {
+        self.disk.is_last_handle() && self.pause(Duration::ZERO).is_err()
     }
 
     fn await_readers(&self, is_done: impl Fn() -> Result<bool>) -> Result<()> {
@@ -259,13 +265,28 @@ mod tests {
             disk.db().put(key, [7; 200]).unwrap();
             disk.db().compact_range(Some(key), Some(key));
         }
-        let (handle, (_running, stop)) = (disk.clone(), mpsc::channel());
-        let (erasure, old) = (Erasure { disk: &handle, stop: &stop }, files(dir.path(), "blob").unwrap());
+        let (_running, stop) = mpsc::channel();
+        let erasure = Erasure { disk: &disk, stop: &stop };
+        let old = files(dir.path(), "blob").unwrap();
         erasure.limit_compactions(1).unwrap();
         disk.db().put("busy", [8]).unwrap();
         erasure.collect_once(&old).unwrap();
         assert!(old.len() == 2 && erasure.poll(Duration::from_mins(1), || Ok(are_gone(&old))).unwrap());
         assert_eq!(disk.get(b"idle").unwrap().unwrap(), vec![7; 200]);
+    }
+
+    #[test]
+    fn compactions_are_aborted_only_without_a_caller_and_without_another_handle() {
+        let dir = tempfile::tempdir().unwrap();
+        let disk = RocksDisk::create(dir.path(), RocksRole::Log).unwrap();
+        let (running, stop) = mpsc::channel();
+        let erasure = Erasure { disk: &disk, stop: &stop };
+        assert!(!erasure.is_abandoned());
+        let handle = disk.clone();
+        drop(running);
+        assert!(!erasure.is_abandoned());
+        drop(handle);
+        assert!(erasure.is_abandoned());
     }
 
     #[test]
