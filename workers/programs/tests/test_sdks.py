@@ -44,7 +44,16 @@ def order_of_returned_signals():
     return Case(7688, program(*body, runs=2))
 
 
-@pytest.mark.parametrize("rare_case", [failure_beside_an_unread_helper, order_of_returned_signals])
+def consumer_after_a_cancelled_listener():
+    consumer = statement("listen_queue", 12, [step(13)], [])
+    listener = statement("listen_cancel", 6, [], [statement("sleep", 9)])
+    return Case(30564, program(consumer, listener, statement("stall_consumer", 11)))
+
+
+RARE_CASES = [failure_beside_an_unread_helper, order_of_returned_signals, consumer_after_a_cancelled_listener]
+
+
+@pytest.mark.parametrize("rare_case", RARE_CASES)
 def test_go_passes_a_rare_case(rare_case, tmp_path):
     case = rare_case()
     [seen] = simulated_host.run(os.environ["ORBIT_BIN"], LANGUAGES["go"](WORKERS / "go"), [case], tmp_path)

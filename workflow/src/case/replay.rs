@@ -7,7 +7,7 @@ use super::report::Difference;
 use super::world::World;
 use crate::collect::CollectTree;
 use crate::event::working::{Event, Recorded};
-use crate::function::{is_added, is_internal};
+use crate::function::{is_added, is_internal, unhandled_wait};
 use crate::key;
 
 /// The result of the comparison.
@@ -44,8 +44,8 @@ impl World<'_> {
         match mismatches.min_by_key(Mismatch::at_ms) {
             Some(mismatch) if mismatch.is_about_skipped_signal() => Comparison::Incomplete {
                 note: format!(
-                    "the replay check of {} ended early: the code stops a block after a finished block in it has \
-                 received a signal, and the replays of a test skip finished blocks",
+                    "the replay check of {} ended early: the code stops a block or a consumer after a finished block \
+                     has received a signal, and the replays of a test skip finished blocks",
                     mismatch.execution_id
                 ),
             },
@@ -73,7 +73,7 @@ impl<'a> Mismatch<'a> {
         self.original.first().into_iter().chain(self.replayed.first()).map(|recorded| recorded.timestamp_ms).min()
     }
 
-    /// True if the SDK adds a step for itself here, while it stops a block whose signal a finished block has taken.
+    /// True if the SDK keeps or lists signals here, and one of them may be a signal that a finished block has taken.
     ///
     /// An SDK keeps or lists such a signal if the code may have stored it. A worker's replay enters the finished blocks
     /// for that. A test's replay skips them, in order to find code that depends on them.
@@ -86,12 +86,16 @@ impl<'a> Mismatch<'a> {
         }
         let steps = turn.filter_map(Event::step).map(|step| if is_internal(step) { key::parent(step) } else { step });
         let stopped: BTreeSet<&str> = steps.filter(|step| is_added(step)).collect_tree();
+        // A stopped consumer lists the signals of all blocks.
+        let mut first = self.original.first().into_iter().chain(self.replayed.first());
+        let is_listing =
+            first.any(|it| matches!(&it.event, Event::StepAdded(added) if unhandled_wait(added).is_some()));
         let past = self.common.iter().map(|recorded| &recorded.event);
         let results = past.clone().filter(|event| matches!(event, Event::StepSucceeded(_) | Event::StepFailed(_)));
         let finished: BTreeSet<&str> = results.filter_map(Event::step).map(|step| &**step).collect_tree();
         past.filter(|event| matches!(event, Event::SignalConsumed(_))).filter_map(Event::step).any(|wait| {
             let blocks = key::chain(wait).skip(1);
-            blocks.skip_while(|block| !finished.contains(block)).any(|block| stopped.contains(block))
+            blocks.skip_while(|block| !finished.contains(block)).any(|block| is_listing || stopped.contains(block))
         })
     }
 
