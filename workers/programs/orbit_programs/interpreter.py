@@ -136,7 +136,7 @@ class _Interpreter:
                 raise _Failed
             case Form.SLEEP | Form.OVERDUE_SLEEP | Form.PUBLISH | Form.MALFORMED_WAIT:
                 return v
-            case Form.FLAG | Form.TALLY | Form.GUARD | Form.STALL | Form.STALL_CONSUMER:
+            case Form.FLAG | Form.TALLY | Form.GUARD | Form.STALL | Form.STALL_CONSUMER | Form.BUSY_CONSUMER:
                 return v
             case Form.PREFETCH | Form.PREFETCH_FLAG | Form.PREFETCH_LOSER | Form.PREFETCH_CALLBACK:
                 return v

@@ -81,6 +81,7 @@ class Form(StrEnum):
     GUARD = auto()
     STALL = auto()
     STALL_CONSUMER = auto()
+    BUSY_CONSUMER = auto()
     SPAWN = auto()
     OUTER_FLAG = auto()
     OUTER_TOTAL = auto()
@@ -102,10 +103,12 @@ QUOTES = (Form.TYPED_STEP, Form.TYPED_CALL, Form.UNTYPED_STEP)
 SELECTS = tuple(form for form in Form if form.startswith("select"))
 COLLECTORS = (Form.COLLECT, Form.DEPOSIT, Form.DEPOSIT_CANCEL, Form.DEPOSIT_RACE)
 """Scopes that lose a race or are cancelled, after they have stored signals outside, directly or through a method."""
-LAST_LISTENERS = (Form.FLAG, Form.TALLY, Form.GUARD, Form.STALL, Form.STALL_CONSUMER)
+STOPPED_CONSUMERS = (Form.STALL_CONSUMER, Form.BUSY_CONSUMER)
+"""Consumers that are stopped in an item. A stalled one is in a scope, and blocks with a signal that a listener outside
+has queued. A busy one begins with an item of its own, and so never waits for its queue."""
+LAST_LISTENERS = (Form.FLAG, Form.TALLY, Form.GUARD, Form.STALL, *STOPPED_CONSUMERS)
 """Listeners without steps, at the end of the body. The code reads a flag before its last sleep. After it, the code
-asks if a tally is empty. A guard declines signals during that sleep, and a stall blocks for ever after its first.
-A stalled consumer does that in a scope, with a signal that a listener outside has queued."""
+asks if a tally is empty. A guard declines signals during that sleep, and a stall blocks for ever after its first."""
 PREFETCHES = tuple(form for form in Form if form.startswith("prefetch"))
 """Helpers whose results the main code never reads."""
 HOLDERS = (*PREFETCHES, Form.BATCH, Form.STORE, Form.QUEUE, Form.BACKLOG)

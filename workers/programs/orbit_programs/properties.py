@@ -12,7 +12,7 @@ from .history import SDK_STATEMENT
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
 from .order import misordered
-from .program import CONCURRENT_FORMS, HOLDERS, LAST_LISTENERS, LISTENERS, Form, Statement, walk
+from .program import CONCURRENT_FORMS, HOLDERS, LAST_LISTENERS, LISTENERS, STOPPED_CONSUMERS, Form, Statement, walk
 
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
@@ -210,7 +210,7 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     for payload in seen.redelivered_signals:
         yield Violation(Kind.WRONG_SIGNAL, f"{payload} has reached a listener, and also the next run")
     # A consumer that is stopped in an item lists other signals too. The node has no item for one that goes back.
-    consumers = {it.id for it in case.program.statements() if it.form is Form.STALL_CONSUMER}
+    consumers = {it.id for it in case.program.statements() if it.form in STOPPED_CONSUMERS}
     listed = list(seen.listed_signals)
     lists_backlog = any(id in consumers and payload in listed for id, payload in seen.consumed_signals)
     for payload in seen.doubled_signals:
@@ -230,8 +230,9 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     received |= {payload for payloads, taken in backlogs if taken == 1 for payload in payloads}
     # A late signal of a tally may only repeat an earlier one.
     received |= {payload for id, payload in valid if forms[id] is Form.TALLY and seen.read_signals}
-    # A redrive would continue the helper with its signal.
-    received |= {payload for id, payload in valid if forms[id] in LEFTOVER_FORMS and seen.status is Status.FAILED}
+    # A redrive would continue the helper, or the group of waits in an undecided race, with its signals.
+    continued = (*LEFTOVER_FORMS, Form.SELECT_GROUP) if seen.status is Status.FAILED else ()
+    received |= {payload for id, payload in valid if forms[id] in continued}
     # A block can lose a race before its listener has seen the signal, while its other code has already acted.
     # The same holds for one of several concurrent tasks or scopes.
     statements = list(case.program.statements())
