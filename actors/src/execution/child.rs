@@ -111,9 +111,20 @@ impl ExecutionActorState {
                 commit.claims.ancestor_permits = start.ancestor_permits;
                 self.loaded.iter_mut().for_each(|loaded| _ = loaded.set_deadline(start.deadline));
                 self.apply_migration(redrive(definition, parent.attempt), false, commit)?;
+                self.record_version(start.version, commit)?;
             }
         }
         Ok(true)
+    }
+
+    /// Stores the version that the parent has named, for the comparison at its next redrive.
+    fn record_version(&mut self, version: String, commit: &mut CommitBatch) -> Result<()> {
+        if let Some(start) = start_record(&self.context, &self.id)?.filter(|start| start.version != version) {
+            let record = StartRecord { version, ..start };
+            commit.extra_writes.push(table::put(table::start(&self.id), table::encode(&record)));
+            self.started = Some(record);
+        }
+        Ok(())
     }
 
     fn answer_parent(&self, parent: &Parent, result: Result<Payload, TaskError>, commit: &mut CommitBatch) {
@@ -133,7 +144,7 @@ pub(crate) enum Continuation {
 }
 
 impl Continuation {
-    /// The child moves to `version` only if the parent named another one at its start, because it may have been
+    /// The child moves to `version` only if the parent named another one the last time, because it may have been
     /// migrated by itself.
     pub(crate) fn of(context: &Context, child: &Run, successor: Option<&Successor>, version: &str) -> Result<Self> {
         if let Some(next) = successor {
@@ -146,8 +157,7 @@ impl Continuation {
         let on = |definition: Arc<LoadedDefinition>| {
             redrive(Arc::clone(&definition), 0).affected_work(child, now_ms).map(|work| Self::Redrive(definition, work))
         };
-        let key = table::start(child.execution_id());
-        let start = context.group.read(|reader| table::get::<StartRecord>(reader, "starts", &key))?;
+        let start = start_record(context, child.execution_id())?;
         let unmoved = on(Arc::clone(child.definition()));
         if unmoved.is_err() || start.is_none_or(|start| start.version == version) {
             return Ok(unmoved.unwrap_or_else(Self::Restart));
@@ -159,6 +169,10 @@ impl Continuation {
             }
         }))
     }
+}
+
+fn start_record(context: &Context, id: &str) -> Result<Option<StartRecord>> {
+    context.group.read(|reader| table::get(reader, "starts", &table::start(id)))
 }
 
 fn redrive(definition: Arc<LoadedDefinition>, attempt: u32) -> Migrate {

@@ -67,6 +67,22 @@ fn child_that_fails_again_at_once_answers_and_then_takes_its_parents_fix() {
 }
 
 #[test]
+fn child_follows_its_parent_back_to_the_first_version() {
+    let (pay, order) = (document("pay", CHARGE_AND_MAIL), parent("order", "pay", ""));
+    let shop = Shop::new(&[&pay, &order, &fixed(&pay, "old", "new"), &order.replace("1.0.0", "2.0.0")]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.fail("mail");
+    for version in ["2.0.0", "1.0.0", "2.0.0"] {
+        shop.ends("o", "FAILED");
+        shop.run(&format!("redrive o --version {version}"));
+        assert_eq!(shop.fail("mail")["workflow_version"], version);
+    }
+    shop.ends("o", "FAILED");
+    shop.verify();
+}
+
+#[test]
 fn child_with_compensated_work_starts_again_and_every_response_says_so() {
     let steps = CHARGE_AND_MAIL.replace("{id: charge,", &format!("{LOCK}, {{id: charge, after: [lock],"));
     let shop = Shop::new(&[&document("pay", &steps), &parent("order", "pay", "")]);
