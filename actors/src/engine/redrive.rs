@@ -84,8 +84,8 @@ impl EngineCore {
         let child = report.repeats.iter().map(|work| &work.execution_id).find(|other| *other != id);
         if let Some(child) = child.filter(|_| migrate.is_some_and(|migrate| migrate.options.input.is_some())) {
             let message = format!(
-                "child {child} would start again and repeat its work; rerun that child with its corrected input, and \
-                 resolve the step here"
+                "child {child} would start again and repeat its work, or lose its item; keep its input and item, or \
+                 rerun that child with its corrected input and resolve the step here"
             );
             return Err(Error::new(Code::NotRedrivable, message));
         }

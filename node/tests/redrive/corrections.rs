@@ -166,6 +166,11 @@ fn correct_second(shop: &Shop, cents: u32) -> String {
     shop.send("executions/o/redrive", json!({"steps": ["second"], "input": input(cents, "new")})).text().to_owned()
 }
 
+fn fail_with_unknown_outcome(shop: &Shop) {
+    let token = shop.take("first")["token"].take();
+    shop.post("tasks/fail", json!({"token": token, "error_code": "DOWN", "retryable": false, "unknown": true}));
+}
+
 fn fail_child(shop: &Shop) {
     shop.succeed("charge");
     shop.fail("mail");
@@ -187,10 +192,7 @@ fn correction_repeats_no_charge_of_a_child_whose_redrive_waits() {
 
 #[test]
 fn correction_keeps_the_input_of_an_unknown_outcome_whose_redrive_waits() {
-    let shop = paused_order("task: t, retry: {max_attempts: 1}", |shop| {
-        let token = shop.take("first")["token"].take();
-        shop.post("tasks/fail", json!({"token": token, "error_code": "DOWN", "retryable": false, "unknown": true}));
-    });
+    let shop = paused_order("task: t, retry: {max_attempts: 1}", fail_with_unknown_outcome);
     shop.run("redrive o --step first");
     assert_says(correct_second(&shop, 5), "`first` may have taken effect");
 }
@@ -205,4 +207,71 @@ fn correction_says_that_another_suspended_step_gets_the_new_input() {
     shop.succeed("second");
     shop.run("redrive o");
     assert_eq!(shop.succeed("first")["input"], json!({"cents": 5}));
+}
+
+#[test]
+fn correction_keeps_the_input_of_an_unknown_outcome_that_stays_suspended() {
+    let shop = paused_order("task: t, retry: {max_attempts: 1}", fail_with_unknown_outcome);
+    assert_says(correct_second(&shop, 5), "`first` may have taken effect");
+    shop.post("executions/o/redrive", json!({"steps": ["first"], "action": "resolve", "input": input(5, "new")}));
+}
+
+#[test]
+fn correction_keeps_the_input_of_a_charged_child_that_stays_suspended() {
+    let shop = paused_order(&super::calls("child"), fail_child);
+    assert_says(correct_second(&shop, 5), "child o.first would start again");
+    shop.post("executions/o/redrive", json!({"steps": ["second"], "input": input(100, "new")}));
+}
+
+/// A paused order `o` for the payees `typo` and `bob`. Both children have failed, and only the second has charged.
+fn payout() -> Shop {
+    let steps = format!(
+        "on_failure: suspend\nsteps: [{{id: pay, {}, for: {{each: input.to}}, input: {{to: '${{item}}'}}}}]",
+        super::calls("child")
+    );
+    let shop = Shop::new(&[&document("child", super::CHARGE_AND_MAIL), &document("order", &steps)]);
+    shop.post("executions", json!({"workflow": "order", "execution_id": "o", "input": {"to": ["typo", "bob"]}}));
+    for charge in [shop.take("charge"), shop.take("charge")] {
+        if charge["execution_id"] == "o.pay.1" {
+            shop.complete(charge);
+        } else {
+            shop.decline(charge);
+        }
+    }
+    shop.fail("mail");
+    let preview = json!({"action": "redrive", "steps": ["pay[0]", "pay[1]"]});
+    eventually("both failures", || (shop.send("executions/o/preview", preview.clone()).status == 200).then_some(()));
+    shop.run("pause o");
+    shop
+}
+
+#[test]
+fn correction_neither_moves_nor_drops_the_item_of_a_child_that_has_charged() {
+    let shop = payout();
+    let correct = |steps: &[&str], to: &[&str]| {
+        shop.send("executions/o/redrive", json!({"steps": steps, "input": {"to": to}})).text().to_owned()
+    };
+    assert_says(correct(&["pay[0]"], &["bob", "carl"]), "child o.pay.1 would start again");
+    assert_says(correct(&["pay[0]", "pay[1]"], &["bob"]), "child o.pay.1 would start again");
+    shop.run("redrive o --step pay[1]");
+    assert_says(correct(&["pay[0]"], &["bob"]), "child o.pay.1 would start again");
+
+    shop.post("executions/o/redrive", json!({"steps": ["pay[0]"], "input": {"to": ["ann", "bob"]}}));
+    shop.run("resume o");
+    let mut steps = [(); 3].map(|()| shop.complete(shop.poll())["step_id"].to_string());
+    steps.sort();
+    assert_eq!(steps, [r#""charge""#, r#""mail""#, r#""mail""#]);
+    shop.ends("o", "COMPLETED");
+    shop.verify();
+}
+
+#[test]
+fn correction_drops_the_item_of_a_child_without_an_effect() {
+    let steps = format!("steps: [{{id: pay, {}, for: {{each: input.to}}}}]", super::calls("child"));
+    let shop = Shop::new(&[&document("child", super::CHARGE_AND_MAIL), &document("order", &steps)]);
+    shop.post("executions", json!({"workflow": "order", "execution_id": "o", "input": {"to": ["typo"]}}));
+    shop.fail("charge");
+    shop.ends("o", "FAILED");
+    shop.post("executions/o/redrive", json!({"input": {"to": []}}));
+    shop.ends("o", "COMPLETED");
 }

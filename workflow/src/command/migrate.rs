@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::correction::CorrectionCheck;
 use super::recovery::{AffectedWork, Recovery, unmoved_children, unnamed_units};
-use super::redrive::{awaiting_retry, retried, unsafe_retry};
+use super::redrive::{awaiting_retry, corrected_later, retried, unsafe_retry};
 use super::redrive_options::RedriveOptions;
 use super::{Command, CommandContext, Refusal};
 use crate::collect::CollectTree;
@@ -69,7 +69,7 @@ impl Migrate {
         let mut uncorrected = Vec::new();
         let mut events = recovery.map(|recovery| recovery.events(&facts, &evaluated)).transpose()?.unwrap_or_default();
         let changes_calls = definition.hash != run.definition.hash || options.input.is_some();
-        if let Some(step) = unsafe_retry(&facts, &evaluated, retried(&events)) {
+        if let Some(step) = unsafe_retry(&facts, &evaluated, retried(&events).chain(corrected_later(&facts, &events))) {
             check.refuse_step(&step, "may have taken effect, and its input would change; resolve or fail it");
         } else if changes_calls && let Some(step) = unsafe_retry(&facts, &evaluated, awaiting_retry(facts.state)) {
             check.refuse_step(&step, "may have taken effect, and would be retried with another input");
@@ -111,6 +111,7 @@ impl Migrate {
                 let unnamed = named.map(|named| unnamed_units(&named, &events)).unwrap_or_default();
                 let mut affected = AffectedWork::of_events(&facts, run.keys.rules, &revised, &events);
                 affected.add_waiting_children(run, &facts, &revised, &check.revised_steps);
+                affected.add_corrected_children(&facts, &revised);
                 if moves_for_parent {
                     uncorrected.extend(unmoved_children(&facts, &events));
                 }

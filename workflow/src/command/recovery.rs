@@ -1,12 +1,13 @@
 //! The ways in which stopped or queued work is tried again, and the finished work that this repeats.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use super::idempotency::DispatchedUnits;
-use super::redrive::{awaiting_retry, by_first_event, opens_new_attempt, reopened, retried};
+use super::redrive::{awaiting_retry, by_first_event, corrected_later, opens_new_attempt, reopened, retried};
 use super::redrive_options::RedriveOptions;
 use super::run::Run;
 use super::{Redrive, Refusal};
+use crate::collect::CollectTree;
 use crate::decide::facts::Facts;
 use crate::decide::{Action, Role, step_name, violation};
 use crate::definition::{Definition, Step};
@@ -197,6 +198,20 @@ impl AffectedWork {
                     || retried_child(&before, &revised_before, key).as_ref() != Some(child)
             }));
         }
+    }
+
+    /// Adds the children that a corrected input takes from their units, whether or not those are retried now: the
+    /// child of a suspended unit that gets another input, and each child of an element that loses its item.
+    pub(super) fn add_corrected_children(&mut self, facts: &Facts<'_>, revised: &BTreeSet<String>) {
+        let later = corrected_later(facts, &self.events).into_iter();
+        let replaced = later.filter_map(|key| retried_child(facts, revised, key)).filter(|it| it.version.is_none());
+        let items = self.events.iter().filter(|event| matches!(event, Event::ItemCorrected(_)));
+        let units = items.filter_map(Event::step).flat_map(|element| facts.state.units.under(element));
+        let displaced = units.filter_map(|(key, unit)| child_of(facts, key, unit));
+        let children: BTreeMap<_, _> =
+            replaced.chain(displaced).map(|it| (it.id.clone(), AffectedChild { version: None, ..it })).collect_tree();
+        self.children.retain(|child| !children.contains_key(&child.id));
+        self.children.extend(children.into_values());
     }
 
     fn restart(&mut self, facts: &Facts<'_>, key: &Key) {

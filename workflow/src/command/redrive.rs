@@ -78,6 +78,22 @@ pub(super) fn awaiting_retry(state: &Execution) -> impl Iterator<Item = &Key> {
     units.filter(|(_, unit)| unit.status == Status::Redriven && unit.work.is_some()).map(|(key, _)| key)
 }
 
+/// The units that stay suspended after these events, and get another call from the corrected input at their next
+/// redrive. By then other work has used that input, so the correction must check them like its own.
+pub(super) fn corrected_later<'a>(facts: &Facts<'a>, events: &[Event]) -> Vec<&'a Key> {
+    let redrives = events.iter().filter_map(|it| if let Event::WorkflowRedriven(it) = it { Some(it) } else { None });
+    let redriven: HashSet<&str> = redrives.flat_map(|it| &it.steps).map(|key| &**key).collect();
+    let is_changed = |(key, unit): &(&Key, &Unit)| {
+        unit.status == Status::Suspended
+            && unit.work.is_some()
+            && function_of(key).is_none()
+            && !redriven.contains(&***key)
+            && facts.changes_call(key)
+    };
+    let units = facts.new_input.iter().flat_map(|_| facts.state.units.unresolved());
+    units.filter(is_changed).map(|(key, _)| key).collect()
+}
+
 /// The step of a unit whose retry would have a new idempotency key, although it may have taken effect.
 pub(super) fn unsafe_retry<'k>(
     facts: &Facts<'_>,

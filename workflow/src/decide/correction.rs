@@ -47,12 +47,17 @@ impl<'a> Facts<'a> {
         self.with_walk(&evaluate) != Facts { new_input: None, new_items: None, ..*self }.with_walk(&evaluate)
     }
 
+    /// True if the new input gives the unit another call.
+    pub(crate) fn changes_call(&self, key: &Key) -> bool {
+        self.changes(|walk| walk.evaluate_call(key))
+    }
+
     fn changes_compensation(&self, key: &str) -> bool {
         let undo = Key::from(format!("{COMPENSATE}{key}"));
         !key::is_undo(key)
             && self.compensation(key).is_some()
             && self.state.undos.get(key).is_none_or(|undo| undo.outcome.is_none())
-            && self.changes(|walk| walk.evaluate_call(&undo))
+            && self.changes_call(&undo)
     }
 
     /// Refuses to undo work with other values than it was done with, as with a refund of another amount.
