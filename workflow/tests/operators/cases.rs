@@ -217,3 +217,43 @@ fn paused_race_takes_failures_and_successes_in_their_order() {
         }
     }
 }
+
+/// Follows the deviations that contain these texts, and keeps the inputs of the calls at the end of that path.
+#[derive(Debug)]
+struct Path {
+    texts: [&'static str; 3],
+    inputs: Mutex<Vec<String>>,
+}
+
+impl Observer for Path {
+    fn observe(&self, seen: &Observation<'_>, _: Option<&Observation<'_>>) {
+        if seen.timeline.iter().any(|event| event.line.starts_with("WorkflowPaused")) {
+            *self.inputs.lock().unwrap() = seen.calls.iter().map(|call| call.input.to_string()).collect();
+        }
+    }
+
+    fn select(&self, path: &[String], next: &[String]) -> Vec<usize> {
+        let is_wanted = |text: &String| self.texts.get(path.len()).is_some_and(|wanted| text.contains(wanted));
+        next.iter().position(is_wanted).into_iter().collect()
+    }
+}
+
+#[test]
+fn explore_with_operators_corrects_the_input_while_a_redrive_waits() {
+    let definitions = definitions(
+        "on_failure: suspend\nsteps: [{id: pay, task: pay, input: '${input.cents}'}, \
+         {id: mail, task: mail, input: '${input.cents}'}]",
+    );
+    let cases = "[{name: first, input: {cents: 1}, expect: {status: completed}}, \
+                 {name: second, input: {cents: 2}, expect: {status: completed}}]";
+    let path = Arc::new(Path { texts: ["pay fails", "mail fails", "pauses and redrives"], inputs: Mutex::default() });
+    let options = ExploreOptions {
+        depth: path.texts.len(),
+        only: Some("first".to_owned()),
+        operators: true,
+        observer: Some(path.clone()),
+        ..ExploreOptions::default()
+    };
+    explore(&definitions, Some(cases), &options, &mut |_| {}).unwrap();
+    assert_eq!(*path.inputs.lock().unwrap(), ["1", "1", "2", "2"]);
+}

@@ -59,6 +59,34 @@ impl<'r> Points<'r> {
             self.add_request(point, "redrive", request, description, action == RedriveAction::Retry);
         }
         self.add_corrections(point);
+        self.add_paused_corrections(point);
+    }
+
+    /// Corrects the input in a paused run, while the redrives of the other suspended units wait for the resume.
+    fn add_paused_corrections(&mut self, point: Point<'r>) {
+        let others = self.suspended_before(point);
+        for input in self.other_inputs(point.at).filter(|_| !others.is_empty()) {
+            let list = vec![
+                ("pause", json!({})),
+                ("redrive", json!({"at": duration(1), "steps": others})),
+                ("redrive", json!({"at": duration(2), "steps": [point.unit], "input": input})),
+                ("resume", json!({"at": duration(PAUSE_MS)})),
+            ];
+            let description =
+                format!("an operator pauses and redrives {}, then corrects the input to {input}", others.join(", "));
+            self.add_requests(point, list, description, true);
+        }
+    }
+
+    /// The units of the point's run that were suspended earlier, and still are.
+    fn suspended_before(&self, point: Point<'r>) -> Vec<&'r str> {
+        let mut suspended = Vec::new();
+        for (_, event) in (0..point.index).map(|index| self.event(index)).filter(|(at, _)| *at == point.at) {
+            let Some(unit) = event.step().map(|step| &**step) else { continue };
+            suspended.retain(|other| *other != unit);
+            suspended.extend(matches!(event, Event::StepSuspended(_)).then_some(unit));
+        }
+        suspended
     }
 
     fn add_interruptions(&mut self, point: Point<'r>) {
@@ -76,16 +104,10 @@ impl<'r> Points<'r> {
             format!("a forced cancel arrives while {unit} runs"),
             false,
         );
-        self.add_request(
-            top,
-            "pause",
-            json!({"for": PAUSE_MS}),
-            format!("an operator pauses while {unit} runs"),
-            false,
-        );
+        self.add_pause(top, PAUSE_MS, format!("an operator pauses while {unit} runs"));
         if let Some(ms) = self.time_to_last_deadline(top).filter(|ms| *ms > PAUSE_MS) {
             let description = format!("a pause outlasts the deadlines, from when {unit} runs");
-            self.add_request(top, "pause", json!({"for": ms.saturating_add(PAUSE_MS)}), description, false);
+            self.add_pause(top, ms.saturating_add(PAUSE_MS), description);
         }
         for version in self.other_versions(top.at) {
             let description = format!("an operator migrates to {version} while {unit} runs");
@@ -170,8 +192,16 @@ impl<'r> Points<'r> {
         others.map(|it| it.version.to_string()).collect()
     }
 
+    fn add_request(&mut self, point: Point<'r>, field: &'static str, request: Json, text: String, is_repair: bool) {
+        self.add_requests(point, vec![(field, request)], text, is_repair);
+    }
+
+    fn add_pause(&mut self, point: Point<'r>, ms: u64, text: String) {
+        self.add_requests(point, vec![("pause", json!({})), ("resume", json!({"at": duration(ms)}))], text, false);
+    }
+
     /// With `is_repair`, the earlier faults of tasks end here, so that the work can succeed.
-    fn add_request(&mut self, point: Point<'r>, field: &'static str, mut request: Json, text: String, is_repair: bool) {
+    fn add_requests(&mut self, point: Point<'r>, mut list: Vec<(&'static str, Json)>, text: String, is_repair: bool) {
         let trigger = self.trigger(point.index);
         if self.path.iter().any(|it| matches!(&it.change, Change::Requests(it) if it.trigger == trigger)) {
             return;
@@ -180,12 +210,11 @@ impl<'r> Points<'r> {
         let earlier =
             self.world.trace.dispatches.iter().take_while(|dispatch| is_repair && dispatch.event < point.index);
         earlier.filter_map(|dispatch| self.deviation_of(dispatch)).for_each(|number| calls[number] += 1);
-        if self.base.operators && ["redrive", "rerun"].contains(&field) {
-            request["on_repeat"] = json!("skip");
+        for (field, request) in &mut list {
+            if self.base.operators && ["redrive", "rerun"].contains(field) {
+                request["on_repeat"] = json!("skip");
+            }
         }
-        let pause_ms = request.as_object_mut().and_then(|request| request.remove("for")?.as_u64());
-        let mut list = vec![(field, request)];
-        list.extend(pause_ms.map(|ms| ("resume", json!({"at": duration(ms)}))));
         let to = self.world.runs[point.at.0].run.execution_id().to_owned();
         let requests = Requests { to, trigger, list, calls, description: text };
         self.add((point.end, 0), &step_name(point.unit), Change::Requests(Box::new(requests)));
