@@ -275,3 +275,31 @@ fn correction_drops_the_item_of_a_child_without_an_effect() {
     shop.post("executions/o/redrive", json!({"input": {"to": []}}));
     shop.ends("o", "COMPLETED");
 }
+
+#[test]
+fn correction_and_rerun_see_the_charge_of_a_child_of_an_earlier_attempt() {
+    let retry = "retry: {max_attempts: 2, initial_delay: 1ms}";
+    let steps = format!("steps: [{{id: pay, {}, {retry}, input: '${{input}}'}}]", super::calls("child"));
+    let shop = Shop::new(&[&document("child", super::CHARGE_AND_MAIL), &document("order", &steps)]);
+    shop.post("executions", json!({"workflow": "order", "execution_id": "o", "input": {"to": "bob"}}));
+    shop.succeed("charge");
+    shop.fail("mail");
+    shop.fail("charge");
+    shop.ends("o", "FAILED");
+    let corrected = shop.send("executions/o/redrive", json!({"input": {"to": "ann"}}));
+    assert_says(corrected.text(), "child o.pay would start again");
+    assert_says(shop.run("rerun o --from pay"), "work of o.pay that was not undone runs again");
+}
+
+#[test]
+fn correction_starts_a_child_that_has_refused_its_input() {
+    let child = "input: {type: object, properties: {to: {type: string}}}\nsteps: [{id: charge, task: t}]";
+    let steps = format!("steps: [{{id: pay, {}, input: '${{input}}'}}]", super::calls("child"));
+    let shop = Shop::new(&[&document("child", child), &document("order", &steps)]);
+    shop.post("executions", json!({"workflow": "order", "execution_id": "o", "input": {"to": 1}}));
+    assert_eq!(shop.ends("o", "FAILED")["error"]["code"], "INPUT_CONTRACT_VIOLATION");
+    assert_eq!(shop.post("executions/o/redrive", json!({"input": {"to": "bob"}}))["warnings"], Value::Null);
+    shop.succeed("charge");
+    shop.ends("o", "COMPLETED");
+    shop.verify();
+}

@@ -16,6 +16,7 @@ use workflow::key::{Key, ROOT};
 use workflow::state::{RunStatus, Status};
 
 use super::forecast::{Harms, LISTED_MAX, Listed};
+use super::started_children::started_children;
 use super::{fold_of, history_for};
 use super::{prepare_copy, target_definition, with_copy};
 use crate::api::Redrive;
@@ -106,8 +107,10 @@ impl Repeats {
     }
 
     fn with_harms(context: &Context, run: &Run, affected: AffectedWork, definition: &LoadedDefinition) -> Result<Self> {
-        let mut forecast = Forecast::new(run, fold_of(context, run)?, &affected, definition);
-        let AffectedWork { mut children, mut revised, uncorrected: mut notes, .. } = affected;
+        let fold = fold_of(context, run)?;
+        let mut children = started_children(run, &fold, affected.children.clone());
+        let mut forecast = Forecast::new(run, fold, &affected, definition);
+        let AffectedWork { mut revised, uncorrected: mut notes, .. } = affected;
         if !revised.is_empty() && context.pause.may_repeat_lost_work(run.state().head.first_created_at_ms) {
             forecast.repeated.append(&mut revised);
             notes.push(format!("{} was restored from a backup; {RESTORED_FAILURE}", run.execution_id()));
