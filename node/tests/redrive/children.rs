@@ -68,7 +68,8 @@ fn child_that_fails_again_at_once_answers_and_then_takes_its_parents_fix() {
 
 #[test]
 fn child_follows_its_parent_back_to_the_first_version() {
-    let (pay, order) = (document("pay", CHARGE_AND_MAIL), parent("order", "pay", ""));
+    let pay = document("pay", CHARGE_AND_MAIL);
+    let order = parent("order", "pay", "");
     let shop = Shop::new(&[&pay, &order, &fixed(&pay, "old", "new"), &order.replace("1.0.0", "2.0.0")]);
     shop.start("order", "o");
     shop.succeed("charge");
