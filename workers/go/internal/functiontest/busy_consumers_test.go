@@ -330,3 +330,30 @@ func TestATimeLimitOnAnItemOfTheMainCodeListsNothing(t *testing.T) {
 		r.closeAndWant("main.")
 	})
 }
+
+func TestTheStepsOfAHandlerAreNoWorkOfTheCodeAroundIt(t *testing.T) {
+	// The node itself lists a signal if a stopped block has acted after it.
+	for stop, itemsOfNode := range map[string]int{"consumer is cancelled": 0, "scope loses a race": 1} {
+		liveAndReplayed(t, stop, func(x *fixture) {
+			r := x.launch(func(f *flow, _ int) (int, error) {
+				stops[stop](f, func(f *flow) (int, error) {
+					limit := f.Sleep("limit", time.Hour).Start()
+					defer orbit.Scope(f, "handler", func(f *flow) (int, error) {
+						orbit.Wait(f, "add", note).Get()
+						x.do(f, "debit").Get()
+						return x.do(f, "credit").Get()
+					}).Start().Cancel()
+					_, err := limit.Get()
+					return 0, err
+				})
+				return orbit.Wait(f, "close", proceed).Get()
+			})
+			r.send("note", 1)
+			r.await("StepSucceeded", "credit")
+			r.send("proceed", 0, 2)
+			r.wantResult(2)
+			equal(x.T, len(r.listed()), 0)
+			equal(x.T, r.openItems(), itemsOfNode)
+		})
+	}
+}

@@ -108,22 +108,25 @@ func (c *stoppedCode) backlog() (held []*receipt) {
 	case base == nil:
 		c.co.replay.warnOfUntested(queued[0].wait)
 		return nil
-	case len(base.finiteWork()) == 0:
-		return nil
 	}
 	byName := map[string][]*receipt{}
 	for _, it := range queued {
 		byName[it.signal] = append(byName[it.signal], it)
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		signals := byName[name]
+		signals, finite := byName[name], base.finiteWork(name)
+		if len(finite) == 0 {
+			continue
+		}
 		other := c.probe(signals)
 		// A block without a condition is one item of the code that has started it for a signal.
 		if other != nil && !other.hasStarted && c.co.future == nil && !base.hasCondition {
 			signals = filter(signals, func(it *receipt) bool { return it.index >= c.co.startedAt })
 			other = c.probe(signals)
 		}
-		if other == nil || !other.doesWorkOf(base) {
+		// The inputs do not count, because a setting may change those.
+		isRarer := func(key work) bool { return other.actions[key].count < base.actions[key].count }
+		if other == nil || slices.ContainsFunc(finite, isRarer) {
 			held = append(held, signals...)
 		}
 	}

@@ -30,14 +30,17 @@ type probe struct {
 	// results has the last result of each name path, and outputs that of each block that has ended in a round.
 	results map[string]*Record
 	outputs map[*Step]*Record
-	// actions has those of the code and its tasks by name path.
-	actions map[string]repeatedAction
+	// actions has those of the code and its tasks.
+	actions map[work]repeatedAction
 	// hasFinishedItem means that it has come back to its first condition, or has returned without an error.
 	hasFinishedItem          bool
 	hasStarted, hasCondition bool
 	// pauseRound is the last round with a sleep or a wait, and newInputRound that in which an action's input changed.
 	pauseRound, newInputRound int
 }
+
+// work is the name path of an action. signal is set if a handler inside the code has begun it for that signal.
+type work struct{ path, signal string }
 
 type repeatedAction struct {
 	count, lastRound int
@@ -52,7 +55,7 @@ func (c *stoppedCode) probe(omitted []*receipt) *probe {
 	}
 	p := &probe{
 		code: c, around: map[string]bool{}, results: map[string]*Record{}, outputs: map[*Step]*Record{},
-		actions: map[string]repeatedAction{},
+		actions: map[work]repeatedAction{},
 		rounds:  minProbeRounds + roundsPerByte*len(r.Input) + roundsPerSignal*len(c.signals),
 	}
 	for co := c.co; co != nil; co = co.parent {
@@ -185,12 +188,23 @@ func (p *probe) onRequest(step *Step) {
 	case kind.isSleep() || kind == Await:
 		p.pauseRound = p.round
 	case kind.isAction():
-		action := p.actions[namePath(step.key)]
+		key := work{namePath(step.key), p.handledSignal(step)}
+		action := p.actions[key]
 		if action.lastInput != step.spec.Digest {
 			p.newInputRound = p.round
 		}
-		p.actions[namePath(step.key)] = repeatedAction{action.count + 1, p.round, step.spec.Digest}
+		p.actions[key] = repeatedAction{action.count + 1, p.round, step.spec.Digest}
 	}
+}
+
+// handledSignal returns the name of the newest signal that a task of the code has received on the way to this step.
+func (p *probe) handledSignal(step *Step) string {
+	for _, it := range slices.Backward(step.receipts) {
+		if step.owner.descendsFrom(it.receiver) && p.covers(it.receiver) && !p.isCode(it.receiver) {
+			return it.signal
+		}
+	}
+	return ""
 }
 
 func (p *probe) isLate(round int) bool { return round > p.rounds-lastProbeRounds }
@@ -201,19 +215,13 @@ func (p *probe) mayHaveLongerQueue() bool {
 	return p.round > maxProbeRounds && (!p.isLate(p.pauseRound) || p.hasCondition && p.isLate(p.newInputRound))
 }
 
-// finiteWork returns the name paths of the actions that come to an end.
-func (p *probe) finiteWork() (paths []string) {
-	for path, action := range p.actions {
-		if !p.isLate(action.lastRound) {
-			paths = append(paths, path)
+// finiteWork returns the actions that come to an end. It omits those of the handlers of a signal, which depend on that
+// signal without any queue.
+func (p *probe) finiteWork(signal string) (finite []work) {
+	for key, action := range p.actions {
+		if key.signal != signal && !p.isLate(action.lastRound) {
+			finite = append(finite, key)
 		}
 	}
-	return paths
-}
-
-// doesWorkOf ignores the inputs of the actions, because a setting may change those.
-func (p *probe) doesWorkOf(base *probe) bool {
-	return !slices.ContainsFunc(base.finiteWork(), func(path string) bool {
-		return p.actions[path].count < base.actions[path].count
-	})
+	return finite
 }
