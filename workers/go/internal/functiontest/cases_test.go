@@ -2,6 +2,7 @@ package functiontest
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -85,3 +86,60 @@ func TestCasesOfAnUnknownFunctionFail(t *testing.T) {
 	orbittest.RunCases(failed, worker, "misspelt", completes)
 	contains(t, failed.errors, "no function misspelt", x.name)
 }
+
+// The node ignores a step of the loser, but then releases the held results of the race. A replay would differ.
+func TestNoStepIsSentForTheLoserOfADecidedRace(t *testing.T) {
+	listen := func(f *flow) (int, error) {
+		n, err := orbit.Wait(f, "left", note).Get()
+		f.Publish("left", n)
+		return 0, err
+	}
+	race := func(f *flow, branches ...*orbit.Future[int]) (int, error) {
+		winner, err := orbit.Race(f, "race", branches[0], branches[1]).Get()
+		f.Publish("is_first", winner == branches[0])
+		return 0, err
+	}
+	forms := map[string]func(x *fixture, f *flow){
+		"the race ends after a task of its loser, with a step beside it": func(x *fixture, f *flow) {
+			pay := orbit.Go(f, func(f *flow) (int, error) {
+				n, err := x.do(f, "pay").Get()
+				f.Publish("paid", n)
+				return 0, err
+			})
+			book := func(f *flow) (int, error) {
+				orbit.Invoke(f, "book", bookTask, "room", orbit.Compensate(x.undo)).Get()
+				return x.do(f, "confirm").Get()
+			}
+			orbit.Go(f, func(f *flow) (int, error) {
+				return race(f, orbit.Scope(f, "book", book), orbit.Scope(f, "listen", listen))
+			}).Get()
+			pay.Get()
+		},
+		"the loser cancels a step": func(x *fixture, f *flow) {
+			f.Sleep("buffer", time.Second).Get()
+			race(f, orbit.Scope(f, "listen", listen), orbit.Scope(f, "replace", func(f *flow) (int, error) {
+				held := x.do(f, "hold", orbit.Compensate(x.undo)).Start()
+				f.Publish("status", "holding")
+				held.Cancel()
+				held.Get()
+				return x.do(f, "confirm").Get()
+			}))
+		},
+	}
+	const cases = `[{name: replays, input: 1, expect: {status: completed},
+		signals: [{at: 1ms, name: note, payload: 1}, {at: 1ms, name: note, payload: 2}],
+		mocks: {book: {output: 0, after: 100ms}, %[1]s.undo: {output: 0, after: 10ms},
+			%[1]s.pay: {output: 5, after: 110ms}}}]`
+	for name, form := range forms {
+		t.Run(name, func(t *testing.T) {
+			x := newFixture(t)
+			worker, _ := x.build(func(f *flow, _ int) (int, error) {
+				form(x, f)
+				return orbit.Wait(f, "rest", note).Get()
+			}, orbit.Uses(bookTask))
+			orbittest.RunCases(t, worker, x.name, fmt.Sprintf(strings.ReplaceAll(cases, "\t", " "), x.name))
+		})
+	}
+}
+
+var bookTask = orbit.TaskRef[string, int]("book", "1.0.0")
