@@ -3,6 +3,7 @@ package functiontest
 import (
 	"context"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -356,4 +357,65 @@ func TestTheStepsOfAHandlerAreNoWorkOfTheCodeAroundIt(t *testing.T) {
 			equal(x.T, r.openItems(), itemsOfNode)
 		})
 	}
+}
+
+func TestAConsumerListsTheSignalOfAHandlerThatItHasStarted(t *testing.T) {
+	starts := map[string]func(f *flow, handle body){
+		"main.":           func(f *flow, handle body) { orbit.Go(f, handle) },
+		"main.handler@1.": func(f *flow, handle body) { orbit.Scope(f, "handler", handle).Start() },
+	}
+	for path, start := range starts {
+		liveAndReplayed(t, path, func(x *fixture) {
+			r := x.launch(func(f *flow, _ int) (int, error) {
+				q := &transfers{fixture: x, queue: []int{9}, between: clearing}
+				stops["consumer is cancelled"](f, func(f *flow) (int, error) {
+					start(f, func(f *flow) (int, error) {
+						n, err := orbit.Wait(f, "add", note).Get()
+						q.queue = append(q.queue, n)
+						f.Publish("queued", n)
+						return 0, err
+					})
+					return q.drain(f)
+				})
+				return orbit.Wait(f, "close", proceed).Get()
+			})
+			r.await("StepAdded", "clearing")
+			r.send("note", 1)
+			r.await("StepSucceeded", "queued")
+			r.send("proceed", 0)
+			r.await("StepAdded", "close")
+			r.closeAndWant(path, "add@1")
+		})
+	}
+}
+
+func TestAConsumerListsTheSignalOfAnItemThatHasItsApproval(t *testing.T) {
+	liveAndReplayed(t, "scope", func(x *fixture) {
+		r := x.launch(func(f *flow, _ int) (int, error) {
+			q := &transfers{fixture: x, queue: []int{9}, between: func(f *flow, n int) {
+				if n != 9 {
+					clearing(f, n)
+				}
+			}}
+			q.acknowledge(f)
+			stops["consumer is cancelled"](f, func(f *flow) (int, error) {
+				for len(q.queue) > 0 {
+					orbit.Scope(f, "item", func(f *flow) (int, error) {
+						orbit.Wait(f, "approve", other).Get()
+						return q.book(f)
+					}).Get()
+				}
+				return 0, nil
+			})
+			return orbit.Wait(f, "close", proceed).Get()
+		}, orbit.Uses(other))
+		r.send("note", 1)
+		r.await("StepAdded", "add@2")
+		r.send("other", 0, 0)
+		r.await("StepAdded", "clearing")
+		r.send("proceed", 0, 2)
+		r.wantResult(2)
+		equal(x.T, strings.Join(r.listed(), " "), "main.add@1")
+		equal(x.T, r.openItems(), 2) // The node lists the approval, because its block is stopped.
+	})
 }

@@ -30,15 +30,8 @@ func (co *coroutine) identity() string {
 
 // mayBeInItem is false for code at its first condition, for a listener at its wait, and for code that waits for those.
 func (co *coroutine) mayBeInItem() bool {
-	switch {
-	case co.parent == nil || co.isKilled:
+	if co.parent == nil || co.isKilled {
 		return false
-	case co.hasPassed:
-		return true
-	case len(signalsOf(co.awaited)) > 0:
-		return co.actsFirst
-	case len(co.awaited) == 0:
-		return co.isDone
 	}
 	var helpers []*coroutine
 	for _, f := range co.awaited {
@@ -48,7 +41,15 @@ func (co *coroutine) mayBeInItem() bool {
 			helpers = append(helpers, coroutinesIn(f.step)...)
 		}
 	}
-	return len(helpers) == 0 || slices.ContainsFunc(helpers, (*coroutine).mayBeInItem)
+	switch {
+	case co.hasPassed || slices.ContainsFunc(helpers, (*coroutine).mayBeInItem):
+		return true
+	case len(signalsOf(co.awaited)) > 0:
+		return co.actsFirst
+	case len(co.awaited) == 0:
+		return co.isDone
+	}
+	return len(helpers) == 0
 }
 
 // noteStopped follows the stop of a coroutine. It leaves out the tasks of a woken consumer, which have its backlog.

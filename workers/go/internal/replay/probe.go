@@ -22,7 +22,8 @@ const (
 )
 
 type probe struct {
-	code *stoppedCode
+	code    *stoppedCode
+	omitted []*receipt
 	// around has the paths of the code and its ancestors, and the keys of the blocks around it.
 	around map[string]bool
 	// round is 0 until the code is where it was stopped.
@@ -54,9 +55,9 @@ func (c *stoppedCode) probe(omitted []*receipt) *probe {
 		return nil
 	}
 	p := &probe{
-		code: c, around: map[string]bool{}, results: map[string]*Record{}, outputs: map[*Step]*Record{},
-		actions: map[work]repeatedAction{},
-		rounds:  minProbeRounds + roundsPerByte*len(r.Input) + roundsPerSignal*len(c.signals),
+		code: c, omitted: omitted, around: map[string]bool{}, results: map[string]*Record{},
+		outputs: map[*Step]*Record{}, actions: map[work]repeatedAction{},
+		rounds: minProbeRounds + roundsPerByte*len(r.Input) + roundsPerSignal*len(c.signals),
 	}
 	for co := c.co; co != nil; co = co.parent {
 		p.around[co.path] = true
@@ -118,9 +119,15 @@ func (p *probe) answer(trial *Replay) (hasAnswered bool) {
 	return hasAnswered
 }
 
-// mayAnswer is false for the wait of a listener that the code has started, which would fill its queue for ever.
+// mayAnswer is false for the wait of a listener that the code has started, which would fill its queue for ever. A block
+// gets an omitted signal only if code waits for that block, as for an item with an approval.
 func (p *probe) mayAnswer(step *Step) bool {
-	return step.spec.Kind != Await || step.owner.future == nil || p.isCode(step.owner)
+	if step.spec.Kind != Await || p.isCode(step.owner) {
+		return true
+	}
+	isOmitted := func(it *receipt) bool { return it.wait == step.key }
+	return step.owner.future == nil &&
+		(len(step.owner.outerFuture().waiters) > 0 || !slices.ContainsFunc(p.omitted, isOmitted))
 }
 
 // resultOf also passes the result on to a race or repeat around the step, as the node does.
