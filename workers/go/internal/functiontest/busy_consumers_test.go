@@ -419,3 +419,79 @@ func TestAConsumerListsTheSignalOfAnItemThatHasItsApproval(t *testing.T) {
 		equal(x.T, r.openItems(), 2) // The node lists the approval, because its block is stopped.
 	})
 }
+
+// The consumer calls WaitUntil only at an empty queue, so nothing but a probe could tell it from other code.
+func TestAConsumerBeyondTheLimitsOfAProbeListsItsSignals(t *testing.T) {
+	limits := map[string]func(q *transfers, f *flow){
+		"rounds": func(q *transfers, f *flow) {
+			orbit.Step(f, "load", fill, 20_000).Get()
+			for n := range 20_000 {
+				q.queue = append(q.queue, n)
+			}
+		},
+		"rounds with many open steps": func(q *transfers, f *flow) {
+			orbit.Step(f, "load", fill, 3_000).Get()
+			for n := range 3_000 {
+				q.queue = append(q.queue, n)
+			}
+			for range 200 {
+				on(f, "idle", other, func(*flow, int) {})
+			}
+		},
+		"results": func(q *transfers, f *flow) {
+			for range 45 {
+				orbit.Step(f, "load", fill, 200_000).Get()
+			}
+		},
+	}
+	for name, exceed := range limits {
+		t.Run(name, func(t *testing.T) {
+			x := newFixture(t)
+			r := x.launch(func(f *flow, _ int) (int, error) {
+				q := &transfers{fixture: x, queue: []int{9}, between: clearing}
+				q.acknowledge(f)
+				exceed(q, f)
+				stops["consumer is cancelled"](f, q.drain)
+				return orbit.Wait(f, "close", proceed).Get()
+			}, orbit.Uses(other))
+			r.await("StepAdded", "clearing")
+			r.send("note", 1)
+			r.await("StepAdded", "add@2")
+			r.send("proceed", 0)
+			r.await("StepAdded", "close")
+			r.closeAndWant("main.", "add@1")
+		})
+	}
+}
+
+func TestAConsumerThatPanicsAtAZeroValueInAProbeListsItsSignals(t *testing.T) {
+	quote := func(context.Context, int) ([]int, error) { return []int{1}, nil }
+	liveAndReplayed(t, "index", func(x *fixture) {
+		between := func(f *flow, n int) {
+			clearing(f, n)
+			prices, _ := orbit.Step(f, "quote", quote, n).Get()
+			f.Publish("price", prices[0])
+		}
+		stopBusy(&transfers{fixture: x, queue: []int{9}, between: between}, stops["consumer is cancelled"],
+			(*transfers).drain)
+	})
+}
+
+func TestAHeartbeatThatOutlastsTheLongestProbeListsNoSetting(t *testing.T) {
+	x := newFixture(t)
+	r := x.launch(func(f *flow, _ int) (int, error) {
+		orbit.Step(f, "load", fill, 20_000).Get()
+		on(f, "set", note, func(f *flow, n int) { f.Publish("setting", n) })
+		defer orbit.Go(f, func(f *flow) (int, error) {
+			for ; ; clearing(f, 0) {
+				x.do(f, "beat").Get()
+			}
+		}).Cancel()
+		return orbit.Wait(f, "close", proceed).Get()
+	})
+	r.await("StepAdded", "clearing")
+	r.send("note", 5)
+	r.closeAndWant("main.")
+}
+
+func fill(_ context.Context, size int) (string, error) { return strings.Repeat("x", size), nil }

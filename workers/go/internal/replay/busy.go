@@ -96,19 +96,15 @@ func (r *Replay) dropQueued() {
 
 func (s *Step) isInFailed() bool { return s != nil && (s.hasFailed || s.parent.isInFailed()) }
 
-// backlog returns the signals of each name without which the code would have had less work.
+// backlog returns the signals of each name without which the code would have had less work. In doubt, it returns all.
 func (c *stoppedCode) backlog() (held []*receipt) {
 	queued := filter(c.signals, c.mayHold)
 	if len(queued) == 0 {
 		return nil
 	}
 	base := c.probe(nil)
-	switch {
-	case c.co.hasPassed && (base == nil || !base.hasFinishedItem), base != nil && base.mayHaveLongerQueue():
+	if base == nil || c.co.hasPassed && !base.hasFinishedItem {
 		return queued
-	case base == nil:
-		c.co.replay.warnOfUntested(queued[0].wait)
-		return nil
 	}
 	byName := map[string][]*receipt{}
 	for _, it := range queued {

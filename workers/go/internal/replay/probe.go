@@ -48,7 +48,8 @@ type repeatedAction struct {
 	lastInput        string
 }
 
-// probe runs the code without these signals. It returns nil beyond the limits, or if the run does not repeat.
+// probe runs the code without these signals. It returns nil if it cannot tell: beyond the limits, or if the run with
+// all signals does not repeat or has a fault.
 func (c *stoppedCode) probe(omitted []*receipt) *probe {
 	r := c.co.replay
 	if r.log.isFull || r.backlog.probedSteps > maxProbedSteps {
@@ -74,12 +75,14 @@ func (c *stoppedCode) probe(omitted []*receipt) *probe {
 	trial.probe = p
 	p.cut(r.log.steps, trial.script)
 	trial.runTurns()
-	p.rounds = min(p.rounds, maxProbeRounds, max(minProbeRounds, maxProbeVisits/(1+len(trial.open.byKey))))
+	needed := p.rounds
+	p.rounds = min(needed, maxProbeRounds, max(minProbeRounds, maxProbeVisits/(1+len(trial.open.byKey))))
 	for p.round = 1; p.round <= p.rounds && p.answer(trial); p.round++ {
 		trial.runTurns()
 	}
 	r.backlog.probedSteps += len(r.log.steps) + p.round
-	if len(omitted) == 0 && !p.hasStarted {
+	isCutShort := p.rounds < needed && p.round > p.rounds
+	if len(omitted) == 0 && (!p.hasStarted || trial.Fault() != nil || isCutShort && !p.actsLikePoll()) {
 		return nil
 	}
 	return p
@@ -216,11 +219,8 @@ func (p *probe) handledSignal(step *Step) string {
 
 func (p *probe) isLate(round int) bool { return round > p.rounds-lastProbeRounds }
 
-// mayHaveLongerQueue is true if the code outlasts the longest probe, and does not act like a poll: it never pauses, or
-// has ever new inputs after a condition.
-func (p *probe) mayHaveLongerQueue() bool {
-	return p.round > maxProbeRounds && (!p.isLate(p.pauseRound) || p.hasCondition && p.isLate(p.newInputRound))
-}
+// actsLikePoll is true if the code still pauses in the last rounds, and repeats its inputs.
+func (p *probe) actsLikePoll() bool { return p.isLate(p.pauseRound) && !p.isLate(p.newInputRound) }
 
 // finiteWork returns the actions that come to an end. It omits those of the handlers of a signal, which depend on that
 // signal without any queue.

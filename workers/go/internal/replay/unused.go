@@ -96,18 +96,12 @@ func (v *review) run() (listed []*heldSignal) {
 			listed = append(listed, pending...)
 		}
 	}
-	if untested != nil {
-		v.replay.warnOfUntested(untested.wait)
+	if r := v.replay; untested != nil && !r.hasUntestedSignal {
+		r.hasUntestedSignal = true
+		r.warn("no trial can tell whether the signal of %s has had an effect, so it counts as handled", untested.wait)
 	}
 	slices.Reverse(listed)
 	return listed
-}
-
-func (r *Replay) warnOfUntested(wait string) {
-	if !r.hasUntestedSignal {
-		r.hasUntestedSignal = true
-		r.warn("no trial can tell whether the signal of %s has had an effect, so it counts as handled", wait)
-	}
 }
 
 func (v *review) runBase() {
