@@ -110,6 +110,75 @@ const FORMS = {
     }),
 };
 
+const Order = (id) => ({ id });
+/** Code that gets a value from a call, and is then stopped. The listener knows `entries` by another name. */
+const CALLERS = {
+  "an inner function that runs a step": async (ctx) => {
+    async function price(id) {
+      return await ctx.step("price", () => 2, Order(id));
+    }
+    const cents = await price(7);
+    await transfer(ctx, cents, clearing);
+  },
+  "a method of a step's result": async (ctx) => {
+    const offer = await ctx.step("offer", () => ({ due: "2030-01-02" }));
+    const day = offer.due.slice(8);
+    await transfer(ctx, Number(day), clearing);
+  },
+};
+const firstOf = (list) => list[0];
+const TAKERS = {
+  "an inner function with a loop": async (ctx, entries) => {
+    async function take() {
+      for (;;) {
+        if (entries.length > 0) return entries.shift();
+        await clearing(ctx);
+      }
+    }
+    const item = await take();
+    await transfer(ctx, item, clearing);
+  },
+  "an inner function that returns a call": async (ctx, entries) => {
+    const take = async () => entries.at(0);
+    const item = await take();
+    await transfer(ctx, item, clearing);
+  },
+  "an inner function with an index": async (ctx, entries) => {
+    const take = async () => entries[0];
+    const item = await take();
+    await transfer(ctx, item, clearing);
+  },
+  "an inner function that is replaced": async (ctx, entries) => {
+    let take = async () => 0;
+    if (entries.length > 0) take = Array.prototype.pop.bind(entries);
+    const item = await take();
+    await transfer(ctx, item, clearing);
+  },
+  "an outer function with the name of an inner one": async (ctx, entries) => {
+    await ctx.scope("other", () => {
+      const firstOf = () => 0;
+      return firstOf();
+    });
+    const item = await firstOf(entries);
+    await transfer(ctx, item, clearing);
+  },
+  "a parameter with the name of a function": async (ctx, entries) => {
+    const take = async () => 0;
+    await take();
+    const serve = async (take) => await transfer(ctx, await take(), clearing);
+    await serve(async () => entries.shift());
+  },
+  "a method of an alias": async (ctx, entries) => {
+    const pending = entries;
+    await transfer(ctx, pending.at(0), clearing);
+  },
+  "an inner function that passes its argument on": async (ctx, entries) => {
+    const take = async (list) => firstOf(list);
+    const item = await take(entries);
+    await transfer(ctx, item, clearing);
+  },
+};
+
 for (const [mode, options] of Object.entries(WORKERS)) {
   const check = (title, code, moves, expected) =>
     test(`${title}, ${mode}`, LIMIT, async (t) => {
@@ -267,6 +336,36 @@ for (const [mode, options] of Object.entries(WORKERS)) {
     },
     "job=2 debited:2 job=3 queued:1 close",
     [2, 3],
+  );
+
+  for (const [title, caller] of Object.entries({ ...CALLERS, ...TAKERS })) {
+    check(
+      `stopped code with a value lists ${title in TAKERS ? "the queue" : "nothing"}: ${title}`,
+      async (ctx) => {
+        const items = [];
+        void (async () => {
+          for (;;) await ctx.publish("queued", items.push(await ctx.waitForSignal("job", job)));
+        })();
+        await approval(ctx);
+        await cancelled(ctx, () => caller(ctx, items));
+      },
+      "job=2 queued:1 permit debited:2 close",
+      title in TAKERS ? [2] : [],
+    );
+  }
+
+  check(
+    "stopped code with a value lists nothing: a function beside it",
+    async (ctx, queue) => {
+      const price = async () => await ctx.step("price", () => 1);
+      void listen(ctx, queue);
+      await cancelled(ctx, async () => {
+        const cents = await price();
+        await transfer(ctx, cents, clearing);
+      });
+    },
+    "debited:1 job=2 queued:2 close",
+    [],
   );
 
   check(

@@ -45,7 +45,8 @@ export class BusyConsumers {
     ].filter(({ take }) => take);
     const waits = [];
     for (const { collections = [], handlings } of consumers.length > 0 ? this.#producers.values() : []) {
-      const readers = consumers.filter(({ take }) => take!.removes || mayRead(take!.reads, collections, this.#handler));
+      const isOfProducer = (read: string): boolean => mayRead(read, collections, this.#handler);
+      const readers = consumers.filter(({ take }) => take!.removes || take!.reads.some(isOfProducer));
       for (const handling of readers.length > 0 ? handlings : []) {
         const receivers = handling.work?.readers();
         if (handling.isOfMain(ending) || receivers?.has(this.replay.root.main!)) continue;

@@ -5,8 +5,9 @@
 //     await isApproved;   // an item            const item = await queue.get();   // idle
 //     await book(item);                         await book(item);
 //   }                                         }
-import { closingBracket, endOfExpression, endOfFunction, MAX_CACHED, readSource } from "./source-syntax.js";
-import { VARIABLES, variablesIn, withoutBodies, withoutLiterals } from "./source-syntax.js";
+import { closingBracket, endOfExpression, endOfFunction, MAX_CACHED } from "./source-syntax.js";
+import { readSource, scopeAround, VARIABLES, variablesIn, withoutBodies, withoutLiterals } from "./source-syntax.js";
+import { functionNamed, reachesOutside } from "./source-text.js";
 
 const PLACE = /^((.*):(\d+):(\d+)):(\d+)$/;
 const LOOP = /(?<![\w$.])(?:(?:for(?:\s+await)?|while)\s*\(|do\s*\{)/g;
@@ -26,8 +27,8 @@ const READ = /(?:\bof|\]\s*=|--)\s*[\w$.#]+|[\w$.#]+(?=\[|--|\s*-=)/g;
 export interface Take {
   /** It removes an entry from a collection, or gets a value from code that may do so. */
   removes: boolean;
-  /** The expressions through which it may read an entry. */
-  reads: string;
+  /** The expressions and functions through which it may read an entry. */
+  reads: string[];
 }
 
 const verdicts = new Map<string, boolean>();
@@ -47,23 +48,57 @@ export function isInItem(origin: string, place: string): boolean {
 /** Defined if the code that waits at this place may have taken an item, in this iteration of its outermost loop. */
 export function takeAt(place: string): Take | undefined {
   if (takes.has(place)) return takes.get(place);
-  const take = PLACE.test(place) ? takeIn(textBeforeWait(...locate(place))) : undefined;
+  if (!PLACE.test(place)) return undefined;
+  const [text, index, head] = locate(place);
+  const take = takeIn(textBeforeWait(text, index), scopesAround(head + text, head.length + index));
   if (takes.size < MAX_CACHED) takes.set(place, take);
   return take;
 }
 
-/** Defined if this code may take an item. */
-export function takeIn(code: string): Take | undefined {
+/**
+ * Defined if this code may take an item. A call removes none if the text shows that its value comes from steps.
+ * The `scopes` around the code may declare the functions that it calls.
+ */
+export function takeIn(code: string, scopes: string[] = []): Take | undefined {
   const text = withoutBodies(withoutLiterals(code));
   let removes = REMOVAL.test(text);
   const reads: string[] = text.match(READ) ?? [];
   for (const [, isAwaited, callee = "", given = ""] of text.matchAll(USED_CALL)) {
     const getsContext = CONTEXT.test(given);
     if (NO_TAKE.test(callee) || (getsContext && !isAwaited)) continue;
-    removes ||= !getsContext && (!!isAwaited || callee.includes("."));
-    reads.push(`${callee}(${given})`);
+    const source = callee.includes(".") ? stepResult(callee.split(".")[0]!, text) : stepFunction(callee, scopes);
+    removes ||= !source && !getsContext && (!!isAwaited || callee.includes("."));
+    reads.push(`${callee}(${given})`, source ?? "");
   }
-  return removes || reads.length > 0 ? { removes, reads: reads.join(";") } : undefined;
+  return removes || reads.length > 0 ? { removes, reads } : undefined;
+}
+
+/** The declaration of a variable that has the result of a step, if the text only uses its members. */
+function stepResult(name: string, text: string): string | undefined {
+  const declaration = new RegExp(String.raw`\bconst ${RegExp.escape(name)} = await (?:ctx|context)\.`);
+  return bindings(name, text) === 1 ? declaration.exec(text)?.[0] : undefined;
+}
+
+/** The text of a function that only requests steps and computes with their results, if its scope only calls it. */
+function stepFunction(name: string, scopes: string[]): string | undefined {
+  const around = scopes.find((it) => bindings(name, it) > 0) ?? "";
+  const code = bindings(name, around) === 1 ? functionNamed(around, name) : undefined;
+  if (!code || reachesOutside(code) || code.match(READ)) return undefined;
+  // A declaration in an inner block is not visible at the call.
+  return scopeAround(around, around.indexOf(code))[0] === 0 ? code : undefined;
+}
+
+/** The number of uses of a name that may declare, replace or share its value: all but calls and members. */
+function bindings(name: string, text: string): number {
+  const escaped = RegExp.escape(name);
+  const binding = new RegExp(String.raw`\bfunction[\s*]+${escaped}\s*\(|(?<![\w$]|[^.]\.)${escaped}(?![\w$.(])`, "g");
+  return text.match(binding)?.length ?? 0;
+}
+
+/** The blocks around an index, nearest first, without the file itself. */
+function scopesAround(text: string, index: number): string[] {
+  const [start, end] = scopeAround(text, index);
+  return start > 0 ? [text.slice(start, end), ...scopesAround(text, start)] : [];
 }
 
 /** The code that has run in this iteration when it blocks at the position. It is empty at an empty queue. */
@@ -95,13 +130,14 @@ function withoutFinishedLoops(text: string): string {
   return text;
 }
 
-/** The text from the beginning of the function on, and the index of the place in it. */
-function locate(place: string): [text: string, index: number] {
+/** The text from the beginning of the function on, the index of the place in it, and the text before it. */
+function locate(place: string): [text: string, index: number, head: string] {
   const [, , file = "", line, column, offset] = PLACE.exec(place)!;
   const source = readSource(file);
   const linesBefore = source.split("\n").slice(0, Number(line) - 1);
   const start = linesBefore.reduce((sum, it) => sum + it.length + 1, Number(column) - 1);
-  return [withoutLiterals(source.slice(start)), withoutLiterals(source.slice(start, Number(offset))).length];
+  const index = withoutLiterals(source.slice(start, Number(offset))).length;
+  return [withoutLiterals(source.slice(start)), index, withoutLiterals(source.slice(0, start))];
 }
 
 function judge(origin: string, place: string): boolean {

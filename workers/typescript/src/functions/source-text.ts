@@ -173,6 +173,12 @@ export function mayCollect(code: string, helpers: string[], role: Role): boolean
   return code === "" || accumulates || isOpaque || calls.some((it) => it.getsValue && !helpers.includes(it.name));
 }
 
+/** True if this function changes outer state, or calls outer code other than the context or a constructor. */
+export function reachesOutside(code: string): boolean {
+  const { writes, writesAlias, isOpaque, calls } = analyse(code, "helper");
+  return writes || writesAlias || isOpaque || calls.some((it) => it.isMethod || !/^[A-Z]/.test(it.name));
+}
+
 /** True if the code calls an outer function without the context when it has its signal, as in `return stop()`. */
 export function callsAfterWait(code: string, helpers: string[], role: Role): boolean {
   const isAfter = (it: OuterCall): boolean =>
@@ -221,7 +227,7 @@ export function declares(code: unknown, name: string): boolean {
   return analyse(code, "block").declared.has(name);
 }
 
-function functionNamed(code: unknown, name: string): string | undefined {
+export function functionNamed(code: unknown, name: string): string | undefined {
   const text = withoutLiterals(String(code));
   const escaped = RegExp.escape(name);
   const start = new RegExp(
