@@ -206,6 +206,20 @@ def _backlogs(expected: Expectation, seen: Observation) -> Iterator[tuple[list[i
             yield [it.payload for it in consumed if it.takes[-1].statement == ids[label]], -counts[label]
 
 
+def _beside_busy_consumer(statements: list[Statement], seen: Observation) -> set[int]:
+    """The signals that background code has received in a run whose busy consumer has begun an item.
+
+    That item never ends. It need not be a signal, so the consumer may have none of its own to list.
+    """
+    items = {f"busy_item{it.id}" for it in statements if it.form is Form.BUSY_CONSUMER}
+    background = {it.id for it in statements if it.form in (*LISTENERS, *LEFTOVER_FORMS, Form.COUNT)}
+    # The last block of a listener is main code.
+    handlers = [block for it in statements if it.form in LISTENERS for block in it.blocks[:-1]]
+    background |= {it.id for block in handlers for it in walk(block)}
+    signals = [it for run in seen.runs if items & run.results.keys() for it in run.signals.values() if it.is_consumed]
+    return {it.payload for it in signals if it.takes[-1].statement in background and isinstance(it.payload, int)}
+
+
 def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
     for payload in seen.redelivered_signals:
         yield Violation(Kind.WRONG_SIGNAL, f"{payload} has reached a listener, and also the next run")
@@ -246,10 +260,11 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     # Go cannot rule out that a closure has read the signal of a helper, and so does not give it back.
     listable = {*LISTABLE_FORMS, *([Form.SELECT_HELPERS] if Form.CLOSURE in forms.values() else [])}
     in_writing_branches = _in_writing_branches(statements)
+    beside_consumer = _beside_busy_consumer(statements, seen)
     for id, payload in valid:
         # A failure leaves the other tasks behind, and the end of their scope stops them.
         may_be_listed = id in in_tasks or ((forms[id] in listable or id in in_writing_branches) and payload not in used)
-        if payload in listed and not (may_be_listed or lists_backlog):
+        if payload in listed and not (may_be_listed or lists_backlog or payload in beside_consumer):
             yield Violation(Kind.NEEDLESS_ITEM, f"statement {id} ({forms[id]}) has handled {payload}")
     if seen.accepted_signals == seen.buffered_signals + len(received) + malformed:
         return

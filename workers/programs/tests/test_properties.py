@@ -6,6 +6,7 @@ import pytest
 from builders import charge, completed, paid, program, refund, statement, step, suspended
 from orbit_programs.edits import Change, Edit
 from orbit_programs.generator import Case
+from orbit_programs.history import Arrival, Run, Take
 from orbit_programs.observation import Observation, Status
 from orbit_programs.properties import Kind, violations
 
@@ -135,6 +136,19 @@ def test_consumer_without_an_item_lists_no_other_signal():
     code = program(statement("tally", 1), statement("stall_consumer", 2))
     seen = completed(1, accepted_signals=1, consumed_signals=[(1, 5000)], read_signals=[5000], listed_signals=[5000])
     assert kinds(code, seen) == {Kind.NEEDLESS_ITEM}
+
+
+def test_busy_consumer_in_its_own_item_may_list_only_signals_of_background_code():
+    def is_needless(receiver, results):
+        run = Run({1: Arrival("note", 1, 0, 5000, [Take(1, 0, 2)])}, results)
+        signals = {"consumed_signals": [(1, 5000)], "read_signals": [5000], "listed_signals": [5000]}
+        seen = completed(1, runs=[run], accepted_signals=1, reports=[("0/1", 5000)], **signals)
+        return Kind.NEEDLESS_ITEM in kinds(program(receiver, statement("busy_consumer", 2)), seen)
+
+    listener = statement("listen_lock", 1, [], [])
+    assert not is_needless(listener, {"busy_item2": {}})
+    assert is_needless(listener, {})
+    assert is_needless(statement("wait", 1), {"busy_item2": {}})
 
 
 def test_loser_may_be_listed_only_in_a_branch_that_changes_a_variable_from_a_block():
