@@ -31,6 +31,21 @@ test("a replay cancels a loser at the same point if its rival is unrecorded", as
   });
 });
 
+const LOSERS = {
+  slow_loser: {
+    book: { output: null, after: "100ms" },
+    unbook: { output: null, after: "10ms" },
+    "slow_loser.pay": { output: 5, after: "110ms" },
+  },
+  cancelling_loser: {},
+};
+for (const [workflow, mocks] of Object.entries(LOSERS)) {
+  test(`a replay treats the loser of a decided race like the first run: ${workflow}`, async () => {
+    const signals = [1, 2].map((payload) => ({ at: "1ms", name: "left", payload }));
+    await runCase(trial, { workflow, signals, mocks, expect: { status: "completed" } });
+  });
+}
+
 test("a case may stop a scope that has stored the signal of a finished block", async () => {
   await runCase(trial, {
     workflow: "basket",

@@ -29,6 +29,43 @@ worker.function("rivals", { version, uses: [left, right] }, async (_, ctx) => {
   return [first, (await race).value];
 });
 
+const [book, unbook] = [taskRef("book", { version }), taskRef("unbook", { version })];
+const listen = async (ctx) => await ctx.publish("left", await ctx.waitForSignal("left", left));
+
+// The race ends only after the task of its loser, together with a step beside it.
+worker.function("slow_loser", { version, uses: [book, unbook, left] }, async (_, ctx) => {
+  const race = async () => {
+    const { winner } = await ctx.race("race", {
+      book: async () => {
+        await ctx.call("book", book, {}, { compensate: unbook });
+        await ctx.step("confirm", body);
+      },
+      listen: () => listen(ctx),
+    });
+    await ctx.publish("winner", winner);
+  };
+  const pay = async () => await ctx.publish("paid", await ctx.step("pay", body, 5));
+  await Promise.all([pay(), race()]);
+  await ctx.waitForSignal("rest", left);
+});
+
+// The race ends while its loser waits for a cancel.
+worker.function("cancelling_loser", { version, uses: [refund, left] }, async (_, ctx) => {
+  await ctx.sleep("buffer", "1s");
+  const { winner } = await ctx.race("race", {
+    listen: () => listen(ctx),
+    replace: async () => {
+      const held = ctx.step("hold", body, 5, { compensate: refund });
+      await ctx.publish("status", "holding");
+      held.cancel();
+      await held.catch(() => {});
+      await ctx.step("confirm", body);
+    },
+  });
+  await ctx.publish("winner", winner);
+  await ctx.waitForSignal("rest", left);
+});
+
 worker.function("basket", { version, uses: [left] }, async (_, ctx) => {
   const items = [];
   const filling = ctx.scope("fill", async () => {
