@@ -297,6 +297,13 @@ func TestStoppedCodeWithoutAQueueListsNoSetting(t *testing.T) {
 			clearing(f, 0)
 			orbit.Step(f, "remind", x.effect, fmt.Sprint(*setting)).Get()
 		},
+		"panic at a time limit": func(x *fixture, f *flow, _ *int) {
+			clearing(f, 0)
+			work := orbit.Scope(f, "work", func(f *flow) (int, error) { return x.do(f, "ship").Get() })
+			if winner, _ := orbit.Race(f, "limit", work, f.Sleep("day", 24*time.Hour)).Get(); winner != work {
+				panic("too slow")
+			}
+		},
 		"consumer of its input": func(x *fixture, f *flow, _ *int) {
 			(&transfers{fixture: x, queue: []int{8, 9}, between: clearing}).consume(f)
 		},

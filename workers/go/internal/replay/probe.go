@@ -36,6 +36,8 @@ type probe struct {
 	// hasFinishedItem means that it has come back to its first condition, or has returned without an error.
 	hasFinishedItem          bool
 	hasStarted, hasCondition bool
+	// hasTimedOut means that a time limit has expired, at which the code may panic on purpose.
+	hasTimedOut bool
 	// pauseRound is the last round with a sleep or a wait, and newInputRound that in which an action's input changed.
 	pauseRound, newInputRound int
 }
@@ -81,8 +83,9 @@ func (c *stoppedCode) probe(omitted []*receipt) *probe {
 		trial.runTurns()
 	}
 	r.backlog.probedSteps += len(r.log.steps) + p.round
+	hasFault := trial.Fault() != nil && !p.hasTimedOut
 	isCutShort := p.rounds < needed && p.round > p.rounds
-	if len(omitted) == 0 && (!p.hasStarted || trial.Fault() != nil || isCutShort && !p.actsLikePoll()) {
+	if len(omitted) == 0 && (!p.hasStarted || hasFault || isCutShort && !p.actsLikePoll()) {
 		return nil
 	}
 	return p
@@ -113,6 +116,7 @@ func (p *probe) answer(trial *Replay) (hasAnswered bool) {
 			} else if step.result == nil && (p.outputs[step] != nil || p.covers(step.owner) && p.mayAnswer(step)) {
 				trial.queue(step, p.resultOf(step), float64(trial.clock))
 				hasAnswered = true
+				p.hasTimedOut = p.hasTimedOut || step.isTimeLimit()
 			}
 		}
 	}
