@@ -42,9 +42,9 @@ class Transfers:
             await self.transfer(await self.queue.get())
 
 
-async def listed_after(app, worker, code, moves):
+async def listed_after(app, worker, code, moves, **options):
     """Each move is a signal with its payload, or a step that the test waits for."""
-    async with app.serve(function_of(code), *SIGNALS, worker=worker):
+    async with app.serve(function_of(code), *SIGNALS, worker=worker, **options):
         execution = app.execution = await app.start()
         for move in moves.split():
             name, _, payload = move.partition("=")

@@ -52,6 +52,7 @@ def note_start(replay: Replay, request: Request) -> None:
     replay.losers.note_start()
     replay.log.note_start(request)
     replay.pending.note_start(request)
+    replay.stopped_loops.note_start(request)
     waiting = request if request.kind in WAITS else None
     while waiting:
         if waiting.task:

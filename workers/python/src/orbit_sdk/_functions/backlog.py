@@ -5,6 +5,7 @@ has received since all of that code was last idle at once. If a consumer is stop
 backlog is listed, except the signals that the main code or that consumer has waited for itself.
 
 `wakeups` finds the consumers that a signal has woken, and `queues` those whose code takes from a queue of signals.
+`stopped_loops` covers the signals that those miss.
 """
 
 import asyncio
@@ -83,6 +84,7 @@ class Backlog:
         if task.scope.is_closed or is_own_group or task is current_task():
             return
         self._find_consumers()
+        self._replay.stopped_loops.note_stop([task])
         if not self._handlings:
             return
         consumer, canceller = consumer_of(task), current_task() or self._timed_out
@@ -106,6 +108,7 @@ class Backlog:
         if not (around := scope.parent) or around.is_closed:
             return
         self._find_consumers()
+        self._replay.stopped_loops.note_stop(tasks_in(self._replay, scope))
         if self._handlings:
             self._make_due(self._stopped_in(scope, lambda _, it: self._may_take_signals(it, around)), around)
 
@@ -120,6 +123,7 @@ class Backlog:
             return has_source or bool(wakeup and wakeup.queue in self._signal_queues) or is_handler(task)
 
         self._find_consumers()
+        self._replay.stopped_loops.note_stop(it for it in tasks_in(self._replay, scope) if it is not ending)
         self._make_due(self._stopped_in(scope, is_stopped), scope)
 
     def list_due(self, ending: Scope) -> None:

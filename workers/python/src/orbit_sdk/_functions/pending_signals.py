@@ -6,6 +6,7 @@ holder. A signal is *pending* unless it has gone back to the buffer, or one of i
 - is the main code of its scope. That does not count if a timeout of asyncio then interrupts the code.
 - has since begun an effect or a reply, itself or in a task that it has created since.
 - has since published or set attributes, and is a *listener*: it has neither lost a race nor returned a value.
+  That does not count if it may have stored the signal, and one of the `stopped_loops` may have been its consumer.
 """
 
 import asyncio
@@ -83,9 +84,9 @@ class Receipt:
         return self.has_reached_main or self.has_led_to(ACTIONS)
 
     @property
-    def is_pending(self) -> bool:
+    def is_published(self) -> bool:
         listeners = ((task, turn) for task, turn in self.holders().items() if not (task.has_lost or task.has_value))
-        return not self.is_handled and not any(_has_begun(task, UPDATES, turn) for task, turn in listeners)
+        return any(_has_begun(task, UPDATES, turn) for task, turn in listeners)
 
     @property
     def is_heartbeat(self) -> bool:
@@ -127,6 +128,14 @@ class PendingSignals:
     def receipts_in(self, scope: Scope) -> list[Receipt]:
         """In the order of their delivery. Handled ones remain as long as a trial is possible."""
         return list(self._receipts.get(scope, {}).values())
+
+    def is_pending(self, receipt: Receipt) -> bool:
+        return not receipt.is_handled and (not receipt.is_published or self.may_be_queued(receipt))
+
+    def may_be_queued(self, receipt: Receipt) -> bool:
+        """True if a stopped loop may have been about to take it from its receiver."""
+        has_consumer = any(it.task is not receipt.receiver for it in self._replay.stopped_loops)
+        return has_consumer and self.may_be_stored(receipt)
 
     def kinds_in(self, block: str) -> set[str]:
         return self._block_kinds.get(name_path(block), set())

@@ -31,6 +31,7 @@ from .results import Results
 from .signals import COLLECTED, Signals, is_collected, unhandled_entry
 from .step import Abort, Request, source_line
 from .step_log import StepLog
+from .stopped_loops import StoppedLoops
 from .trials import Trials
 from .unread import UnreadResults
 
@@ -76,6 +77,7 @@ class Replay:
         self.overlaps = Overlaps(self)
         self.log = StepLog()
         self.pending = PendingSignals(self)
+        self.stopped_loops = StoppedLoops(self)
         self.gate = Gate(self.outbox, self.is_void)
         self.results = Results(self)
         self.inserted = InsertedSteps(self)

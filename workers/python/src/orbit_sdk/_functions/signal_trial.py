@@ -22,6 +22,8 @@ class SignalTrial(Replay):
             iterations = [it for it in steps if it.step.rpartition("#")[2].isdigit()]
             self.entered = KnownBlocks([*closed_blocks, *iterations], is_sampled=False)
             self.journal.add_inner(it for it in closed_blocks if it.step not in self.journal.unrequested)
+        # The steps at which loops were stopped. Their inputs may differ from the recorded ones.
+        self.stopped_keys: Collection[str] = ()
         self._real = replay
         self._trace: Trace = {}
         self._scope_key = ""
@@ -65,6 +67,7 @@ class SignalTrial(Replay):
         call = request.spec.get("target"), *map(request.spec.get, INPUT_FIELDS)
         visible = self._visible(request) if request.kind == "inline" else None
         self._trace[request.key] = TracedStep(request.kind, call, visible, self._cause)
+        request.accepts_recorded |= request.key in self.stopped_keys
         super().start(request)
 
     def forget(self, request: Request) -> None:

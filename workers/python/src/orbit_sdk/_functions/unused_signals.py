@@ -16,7 +16,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import closing
 from copy import copy
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from .._gen import worker_pb2 as pb
@@ -55,17 +55,38 @@ class TracedStep:
 type Trace = dict[str, TracedStep]
 
 
+class _LoopHistory:
+    """The results that have led a stopped loop to its last step."""
+
+    def __init__(self, control: Trace, key: str) -> None:
+        # The control may not enter the block of that step.
+        self.key = key = next((it for it in (key, *reversed(blocks_around(key))) if it in control), "")
+        self.causes: set[str] = set()
+        # Those since the previous step with its name.
+        self.round: set[str] = set()
+        is_in_round = True
+        while key in control and (key := control[key].cause) not in self.causes:
+            self.causes.add(key)
+            if is_in_round:
+                self.round.add(key)
+            is_in_round &= name_path(key) != name_path(self.key)
+
+    def is_unfinished(self, key: str, step: TracedStep, trial: Trace) -> bool:
+        """True for its last step. If the trial does not get there, the whole round was the work on a signal."""
+        return key == self.key or (self.key not in trial and step.cause in self.round)
+
+
 def needs_replay(replay: Replay, scope: Scope) -> bool:
     """True if the function ends with a stored signal, and only a new replay has all steps for its trial."""
     if scope.parent or replay.log.has_all_steps(with_closed_blocks=replay.has_outer_writes):
         return False
-    return any(it.is_pending and it.is_kept_outside for it in replay.pending.receipts_in(scope))
+    return any(replay.pending.is_pending(it) and it.is_kept_outside for it in replay.pending.receipts_in(scope))
 
 
 def settle(replay: Replay, scope: Scope, entry: pb.FunctionEntry) -> list[str]:
     """Precedes the entry that returns from the scope. Returns the keys of the waits whose signals it must list."""
     receipts = replay.pending.receipts_in(scope)
-    if replay.is_void(scope) or not (pending := [it for it in receipts if it.is_pending]):
+    if replay.is_void(scope) or not (pending := list(filter(replay.pending.is_pending, receipts))):
         return []
     groups = sorted(_by_receiver(pending).values(), key=lambda group: -group[-1].turn)
     trials = _Trials(replay, scope)
@@ -90,7 +111,7 @@ def settle(replay: Replay, scope: Scope, entry: pb.FunctionEntry) -> list[str]:
         # Each of two signals that do the same is unused on its own.
         if not are_all_unused and trials.is_same_without([it for it in everything if it not in group]):
             continue
-        is_whole = sum(it.is_pending for it in by_receiver[group[0].receiver]) == len(group)
+        is_whole = sum(map(replay.pending.is_pending, by_receiver[group[0].receiver])) == len(group)
         if not (is_whole and are_all_unused and _give_back(replay, group, is_unused=True)):
             listed += trials.unexplained([it for it in group if not it.is_heartbeat], group, by_receiver)
     return [key for it in sorted(listed, key=lambda it: it.turn) for key in it.takers]
@@ -148,6 +169,7 @@ class _Trials:
         # For each body, the ids of the objects that the real run reaches. A trial shares only those that outlive a run.
         self._shared: dict[str, set[int]] = {}
         self._control: Trace = {}
+        self._loops: list[_LoopHistory] = []
         self._count = 0
         # True if the control has not reproduced the run.
         self.has_diverged = False
@@ -171,6 +193,7 @@ class _Trials:
         self._records = {key: step.record(key) for key, step in steps.items()}
         self._bodies = {key: it.body for key, it in steps.items() if not 0 < it.seq < steps[oldest].seq}
         self._control = self._run(self._records) or {}
+        self._loops = [_LoopHistory(self._control, it.key) for it in self._replay.stopped_loops]
         has_same_end = (self._control[END].call if END in self._control else None) == end
         self.has_diverged = not (has_same_end and all(it in self._control or is_internal(it) for it in self._open_keys))
         return not self.has_diverged
@@ -207,7 +230,7 @@ class _Trials:
         waits = {name_path(key) for key in previous.takers}
         alike = {it: self._records[it.key].payload for it in unused if set(map(name_path, it.takers)) == waits}
         # After a listener's own effect, an equal payload begins the next batch.
-        if unused[0] not in alike or not (previous.is_pending or previous.has_reached_main):
+        if unused[0] not in alike or not (self._replay.pending.is_pending(previous) or previous.has_reached_main):
             return set()
         # Only a different payload can show that the code ignores it. An equal one may be a second amount.
         if previous.has_payload and record.payload == first.payload:
@@ -247,8 +270,9 @@ class _Trials:
         seq = self._records[other.key].seq
         return not is_same_from(seq + 1) and is_same_from(seq - len(signals))
 
-    def is_same_without(self, receipts: Iterable[Receipt]) -> bool:
-        return self.is_same([it.key for it in receipts])
+    def is_same_without(self, receipts: Sequence[Receipt]) -> bool:
+        may_be_queued = any(map(self._replay.pending.may_be_queued, receipts))
+        return self.is_same([it.key for it in receipts], loops=self._loops if may_be_queued else ())
 
     def consequences(self, omitted: Iterable[str]) -> set[str]:
         """The steps that only these results have led to."""
@@ -260,8 +284,13 @@ class _Trials:
                 found.add(key)
         return found
 
-    def is_same(self, omitted: Sequence[str], changed: Sequence[pb.FunctionStep] = ()) -> bool:
-        """Makes a trial without some results, and with others changed. After a change, steps may begin later."""
+    def is_same(
+        self, omitted: Sequence[str], changed: Sequence[pb.FunctionStep] = (), loops: Sequence[_LoopHistory] = ()
+    ) -> bool:
+        """Makes a trial without some results, and with others changed. After a change, steps may begin later.
+
+        `loops` are the stopped ones that may have had the omitted signals in their queues.
+        """
         control = self._control
         missing = self.consequences(omitted)
         if any(control[key].kind == END or self._kinds_of(key, control[key]) & ACTIONS for key in missing):
@@ -274,13 +303,24 @@ class _Trials:
         ignored = missing.union(omitted)
         for key in (*missing, *(it for it in self._closed_keys if not ignored.isdisjoint(blocks_around(it)))):
             records.pop(key, None)
-        if (trace := self._run(records, set(omitted), missing)) is None:
+        if (trace := self._run(records, set(omitted), missing, {it.key for it in loops})) is None:
             return False
+        if loops:
+            control, trace = (self._evidence(it, loops, trace) for it in (control, trace))
         return all(
             self._is_same_step(key, control.get(key), trace.get(key), is_timed=not changed)
             for key in control.keys() | trace.keys()
             if key not in ignored and ignored.isdisjoint(blocks_around(key))
         )
+
+    @staticmethod
+    def _evidence(steps: Trace, loops: Sequence[_LoopHistory], trial: Trace) -> Trace:
+        """Omits the updates, the unfinished work of the loops, and the state that their bodies can reach."""
+        return {
+            key: replace(step, visible=None) if any(step.cause in it.causes for it in loops) else step
+            for key, step in steps.items()
+            if step.kind not in UPDATES and not any(it.is_unfinished(key, step, trial) for it in loops)
+        }
 
     def _is_same_step(self, key: str, old: TracedStep | None, new: TracedStep | None, *, is_timed: bool) -> bool:
         step = old or new
@@ -296,7 +336,11 @@ class _Trials:
         return {step.kind, *self._replay.pending.kinds_in(key)}
 
     def _run(
-        self, records: Mapping[str, pb.FunctionStep], omitted: Iterable[str] = (), missing: Iterable[str] = ()
+        self,
+        records: Mapping[str, pb.FunctionStep],
+        omitted: Iterable[str] = (),
+        missing: Iterable[str] = (),
+        stopped: Iterable[str] = (),
     ) -> Trace | None:
         def run() -> Trace | None:
             assert self._replay.log.begin_trial
@@ -304,6 +348,7 @@ class _Trials:
             closed_blocks = [it for key, it in records.items() if key in self._closed_keys]
             with closing(self._replay.log.begin_trial(steps, closed_blocks)) as trial:
                 trial.journal.reserved = set(missing)
+                trial.stopped_keys = set(stopped)
                 return trial.run(self._scope.key, set(omitted), self._visible)
 
         self._count += 1

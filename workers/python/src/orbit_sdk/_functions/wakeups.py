@@ -73,10 +73,10 @@ class Wakeup:
 
     def is_in_loop(self, task: Task) -> bool:
         """True if the task can come back to this place. A gate before its loop is no such place."""
-        return _leads_to(place_of(task), self.place)
+        return leads_to(place_of(task), self.place)
 
 
-def _leads_to(start: Place, end: Place) -> bool:
+def leads_to(start: Place, end: Place) -> bool:
     shared: list[tuple[CodeType, int, int]] = []
     for (code, target), (current, offset) in zip(end, start, strict=False):
         if code is current:
