@@ -32,7 +32,7 @@
 //!                   `stable_keys` or relative schema references; retained executions; batches that retain, or
 //!                   filter by `finished_until`; counts of cancelled runs; table 29, the change feed; definitions with
 //!                   mutable attributes or expected failures; counts by error code; batches that filter by lists;
-//!                   offers of keyed signals with their times
+//!                   offers of keyed signals with their times; the version that a child's parent has named last
 //! ```
 //!
 //! The format is in the cluster record in the metadata group. A new cluster starts with the newest. An operator
@@ -172,6 +172,8 @@ pub(crate) const CHANGE_FEED: u32 = 6;
 pub(crate) const BUSINESS_STATE: u32 = 6;
 /// The first format whose schemas may have references that are relative to a base URI.
 pub(crate) const RELATIVE_REFERENCES: u32 = 6;
+/// The first format in which a child's start record has the version that its parent has named last.
+pub(crate) const CHILD_VERSIONS: u32 = 6;
 
 /// The rules versions that this binary supports. They are part of the format: supporting a format implies supporting
 /// all rules that its runs may use.

@@ -21,6 +21,7 @@ use super::{ExecutionActorState, outbox};
 use crate::api::StartExecution;
 use crate::context::Context;
 use crate::error::{Code, Error, Result};
+use crate::format;
 use crate::storage::table;
 
 fn is_permanent(error: &Error) -> bool {
@@ -119,6 +120,9 @@ impl ExecutionActorState {
 
     /// Stores the version that the parent has named, for the comparison at its next redrive.
     fn record_version(&mut self, version: String, commit: &mut CommitBatch) -> Result<()> {
+        if self.context.formats.allows(format::CHILD_VERSIONS).is_err() {
+            return Ok(());
+        }
         if let Some(start) = start_record(&self.context, &self.id)?.filter(|start| start.version != version) {
             let record = StartRecord { version, ..start };
             commit.extra_writes.push(table::put(table::start(&self.id), table::encode(&record)));

@@ -149,13 +149,13 @@ impl ExecutionActorState {
         if record.workflow != request.workflow {
             return Ok(Some("workflow"));
         }
-        if request.version.as_ref().is_some_and(|version| *version != record.version) {
-            return Ok(Some("version"));
-        }
-        // Before comparing the inputs, fill in the defaults of the definition that the execution began with.
         let Some(definition) = self.context.definitions.by_hash(&record.definition_hash)? else {
             return Err(of_storage("the definition of the first run is missing"));
         };
+        // The version in a child's record follows its parent.
+        if request.version.as_ref().is_some_and(|version| *version != definition.version.to_string()) {
+            return Ok(Some("version"));
+        }
         let same =
             with_defaults(&definition, &request.input).is_some_and(|input| digest(&input)[..] == record.input_sha256);
         Ok((!same).then_some("input"))

@@ -84,6 +84,22 @@ fn child_follows_its_parent_back_to_the_first_version() {
 }
 
 #[test]
+fn start_is_compared_with_the_first_version_of_a_child_that_has_moved() {
+    let (pay, order) = (document("pay", CHARGE_AND_MAIL), parent("order", "pay", ""));
+    let shop = Shop::new(&[&pay, &order, &fixed(&pay, "old", "new"), &order.replace("1.0.0", "2.0.0")]);
+    shop.start("order", "o");
+    shop.succeed("charge");
+    shop.fail("mail");
+    shop.ends("o", "FAILED");
+    shop.run("redrive o --version 2.0.0");
+    let child = shop.take("mail")["execution_id"].take();
+    let start =
+        |version| shop.send("executions", json!({"workflow": "pay", "version": version, "execution_id": child}));
+    assert_eq!(start("1.0.0").status, 200);
+    assert_says(start("2.0.0").text(), "another version");
+}
+
+#[test]
 fn child_with_compensated_work_starts_again_and_every_response_says_so() {
     let steps = CHARGE_AND_MAIL.replace("{id: charge,", &format!("{LOCK}, {{id: charge, after: [lock],"));
     let shop = Shop::new(&[&document("pay", &steps), &parent("order", "pay", "")]);
