@@ -41,6 +41,7 @@ pub(crate) mod run;
 pub(crate) mod settle;
 pub(crate) mod signal;
 pub(crate) mod start;
+mod started_children;
 mod timer;
 mod token;
 pub(crate) mod tombstone;

@@ -43,7 +43,7 @@ pub struct RerunPlan {
     pub kept_steps: Vec<String>,
     /// Ids of the steps that had started and are not kept.
     pub repeated_steps: Vec<String>,
-    /// The keys of those steps' units in the origin.
+    /// The keys of those steps' units in the origin, with those of earlier attempts of their blocks.
     pub repeated_units: Vec<Key>,
     /// The keys of the origin's units whose results are kept.
     pub kept_units: Vec<Key>,
@@ -143,7 +143,7 @@ fn plan_edited(
         steps.chain(function::names(origin, keys.iter().copied())).collect()
     };
     let (kept_steps, repeated_steps) = (in_order(&Vec::from_iter(sources(&kept, Extent::Whole))), in_order(&repeated));
-    let repeated_units = repeated.into_iter().map(Key::from).collect();
+    let repeated_units = repeated.into_iter().chain(repeated_earlier_units(origin, &kept)).map(Key::from).collect();
     let compensable = kept.iter().find(|kept| is_compensable(kept, new));
     let compensable_step = compensable.map(|kept| function::document_step(&kept.source).to_owned());
     let skips_ahead = skips_ahead(&kept, new);
@@ -209,14 +209,26 @@ fn check_unknown_outcomes(origin: &Execution, repeated: &[&str], requested: &Has
 /// The keys of the origin's units that had started and are not kept.
 fn repeated_units<'a>(origin: &'a Execution, kept: &[KeptUnit<'_>]) -> Vec<&'a str> {
     let (whole, partial) = (sources(kept, Extent::Whole), sources(kept, Extent::Partial));
-    let is_earlier_attempt = |path: &str| {
-        let attempt = key::last_segment(path).attempt;
-        attempt.is_some() && attempt != origin.unit(key::unit_of(path)).map(|unit| unit.attempt)
-    };
     let started = origin.units.under(ROOT).filter(|(_, unit)| unit.status != Status::Skipped).map(|(key, _)| &**key);
     started
-        .filter(|key| !partial.contains(key) && !key::chain(key).any(|at| whole.contains(at) || is_earlier_attempt(at)))
+        .filter(|key| !partial.contains(key) && !is_of_earlier_attempt(origin, key))
+        .filter(|key| !key::chain(key).any(|at| whole.contains(at)))
         .collect()
+}
+
+/// The keys of the units in earlier attempts of blocks, unless the same unit of the last attempt is kept.
+fn repeated_earlier_units<'a>(origin: &'a Execution, kept: &[KeptUnit<'_>]) -> Vec<&'a str> {
+    let without_attempts = |key: &str| Vec::from_iter(key::segments(key).map(key::unit_of)).join(".");
+    let whole: HashSet<String> = sources(kept, Extent::Whole).into_iter().map(without_attempts).collect();
+    let earlier = origin.units.under(ROOT).map(|(key, _)| &**key).filter(|key| is_of_earlier_attempt(origin, key));
+    earlier.filter(|key| !key::chain(&without_attempts(key)).any(|at| whole.contains(at))).collect()
+}
+
+fn is_of_earlier_attempt(origin: &Execution, key: &str) -> bool {
+    key::chain(key).any(|path| {
+        let attempt = key::last_segment(path).attempt;
+        attempt.is_some() && attempt != origin.unit(key::unit_of(path)).map(|unit| unit.attempt)
+    })
 }
 
 #[cfg(test)]

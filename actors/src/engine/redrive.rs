@@ -85,7 +85,8 @@ impl EngineCore {
         if let Some(child) = child.filter(|_| migrate.is_some_and(|migrate| migrate.options.input.is_some())) {
             let message = format!(
                 "child {child} would start again and repeat its work, or lose its item; keep its input and item, or \
-                 rerun that child with its corrected input and resolve the step here"
+                 rerun that child with its corrected input and resolve its step here, or the block with `retry` \
+                 around that"
             );
             return Err(Error::new(Code::NotRedrivable, message));
         }

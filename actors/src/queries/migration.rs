@@ -39,7 +39,6 @@ mod forecast;
 mod held_children;
 mod repeats;
 mod rerun;
-mod started_children;
 
 pub(crate) use backtest::Candidate;
 pub(crate) use repeats::OTHERS_MAX;

@@ -4,6 +4,7 @@ mod children;
 mod compensations;
 mod corrections;
 mod dispatch_order;
+mod earlier_attempts;
 mod keys;
 mod queued;
 mod reruns;

@@ -1,5 +1,6 @@
 //! An operator's requests in a case: redrives, reruns and migrations. They call the same engine as a cluster does.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::rejection::Rejection;
@@ -202,8 +203,10 @@ impl World<'_> {
         forecasts: &mut Vec<(RunIndex, Forecast)>,
     ) {
         let simulated = &self.runs[at.0];
-        forecasts.push((at, Forecast::new(&simulated.run, LedgerFold::of(&simulated.history), affected, definition)));
-        for child in &affected.children {
+        let fold = LedgerFold::of(&simulated.history);
+        let mut children = VecDeque::from(affected.started_children(&simulated.run.facts(self.now_ms), &fold));
+        forecasts.push((at, Forecast::new(&simulated.run, fold, affected, definition)));
+        while let Some(child) = children.pop_front() {
             let runs = self.executions.get(&child.id).map_or(&[][..], Vec::as_slice);
             let Some(&newest) = runs.last().filter(|at| is_child_of(self.runs[at.0].run.state(), &child.parent)) else {
                 continue;
@@ -214,10 +217,14 @@ impl World<'_> {
             match child.version.as_ref().map(|_| command.affected_work(run, self.now_ms)) {
                 Some(_) if run.state().head.status == RunStatus::Completed => {}
                 Some(Ok(continued)) => self.forecast(newest, &continued, run.definition(), forecasts),
-                _ => runs.iter().for_each(|at| {
-                    let run = &self.runs[at.0].run;
-                    self.forecast(*at, &AffectedWork::of_restart(&run.facts(self.now_ms)), run.definition(), forecasts);
-                }),
+                _ => {
+                    children.extend(child.earlier_children());
+                    for at in runs {
+                        let run = &self.runs[at.0].run;
+                        let all = AffectedWork::of_restart(&run.facts(self.now_ms));
+                        self.forecast(*at, &all, run.definition(), forecasts);
+                    }
+                }
             }
         }
     }

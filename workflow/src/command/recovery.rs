@@ -122,6 +122,9 @@ pub struct AffectedChild {
     pub version: Option<String>,
     /// True if another failure starts a new child.
     pub has_retry: bool,
+    /// The ids of its unit's earlier children. [`AffectedWork::started_children`] adds them.
+    #[serde(default)]
+    pub earlier: Vec<String>,
 }
 
 impl AffectedWork {
@@ -164,7 +167,7 @@ impl AffectedWork {
         for key in retried(events) {
             let Some(unit) = facts.unit(key) else { continue };
             if opens_new_attempt(facts.state, key) {
-                facts.state.units.under(&facts.instance(key)).for_each(|(key, _)| affected.restart(facts, key));
+                facts.state.units.under(key).for_each(|(key, _)| affected.restart(facts, key));
             } else if matches!(unit.work, Some(Work::Child(_))) {
                 affected.children.extend(retried_child(facts, revised, key));
             } else if matches!(unit.work, Some(Work::Signal(_))) {
@@ -292,7 +295,7 @@ fn retried_child(facts: &Facts<'_>, revised: &BTreeSet<String>, key: &Key) -> Op
     Some(child)
 }
 
-fn child_of(facts: &Facts<'_>, key: &Key, unit: &Unit) -> Option<AffectedChild> {
+pub(super) fn child_of(facts: &Facts<'_>, key: &Key, unit: &Unit) -> Option<AffectedChild> {
     let Some(Work::Child(child)) = &unit.work else { return None };
     let parent = Parent {
         execution_id: facts.execution_id.to_owned(),
@@ -302,5 +305,6 @@ fn child_of(facts: &Facts<'_>, key: &Key, unit: &Unit) -> Option<AffectedChild> 
         attempt: unit.attempt,
     };
     let has_retry = facts.step(key).is_some_and(|step| step.retry.is_some());
-    Some(AffectedChild { id: child.id.clone(), parent, has_retry, version: Some(child.version.clone()) })
+    let version = Some(child.version.clone());
+    Some(AffectedChild { id: child.id.clone(), parent, has_retry, version, earlier: Vec::new() })
 }

@@ -144,8 +144,12 @@ impl Redrive {
         }
         let all = reopened(state, tables, ROOT);
         let retries = self.action == RedriveAction::Retry;
-        if self.steps.iter().flatten().any(|key| !all.contains(key)) {
-            return Err(Refusal::NotRedrivable("a named step neither failed nor was cancelled"));
+        if let Some(key) = self.steps.iter().flatten().find(|key| !all.contains(key)) {
+            let mut blocks = all.iter().filter(|block| key::is_under(key, block));
+            return Err(Refusal::NotRedrivable(match blocks.any(|block| opens_new_attempt(state, block)) {
+                true => "a named step is in a block with `retry`, which would open a new attempt; name that block",
+                false => "a named step neither failed nor was cancelled",
+            }));
         }
         if self.action == RedriveAction::Fail {
             return Err(Refusal::NotRedrivable("the execution has finished; only a suspended step can be failed"));

@@ -1,6 +1,6 @@
 //! Collects from a history what its ledger needs.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 
 use super::collected::CollectedSignals;
@@ -8,10 +8,11 @@ use super::scopes::Scopes;
 use super::signals::{is_redelivery, repeated_item};
 use super::stored_notes;
 use super::{Handover, Item, ItemKind, Ledger, Note, Receiver, Resolution};
+use crate::command::unstartable;
 use crate::decide::facts::Facts;
 use crate::definition::extras::LoadedDefinition;
 use crate::event::working::{Event, Recorded, StepScheduled};
-use crate::event::{RedriveAction, ResultKind, Seq};
+use crate::event::{RedriveAction, ResultKind, Seq, TaskError};
 use crate::function::{is_activation, unhandled_wait};
 use crate::key::{self, COMPENSATE, Key, ROOT};
 use crate::limit_cancel::is_by_limit;
@@ -85,6 +86,8 @@ pub struct LedgerFold {
     by_handler_key: HashMap<String, usize>,
     /// The index of the request of each dispatch, by its sequence number.
     by_dispatch: HashMap<Seq, usize>,
+    /// The children whose start was refused.
+    refused_children: HashSet<String>,
     pub(super) undos: BTreeMap<Key, Undo>,
     pub(super) signals: BTreeMap<Seq, Signal>,
     pub(super) collected: CollectedSignals,
@@ -182,6 +185,7 @@ impl LedgerFold {
                 request.is_in_flight = false;
                 request.has_doubt |= event.unknown;
                 request.has_left_work = request.is_child() && event.error.has_left_work();
+                self.refused_children.extend(request.refused_child(&event.error));
             }
             Event::StepAttemptUncertain(_) => {
                 request.is_in_flight = false;
@@ -276,6 +280,15 @@ impl LedgerFold {
         if let Some(signal) = seq.and_then(|seq| self.signals.get_mut(&seq)) {
             signal.receiver = Some(receiver.clone());
         }
+    }
+
+    /// The id of every child that a unit has asked for, under any of its idempotency keys, oldest first.
+    pub(crate) fn children(&self) -> impl Iterator<Item = (&Key, &String)> {
+        self.requests.iter().flat_map(|request| request.children().iter().map(|id| (&request.unit, id)))
+    }
+
+    pub(crate) fn was_refused(&self, child: &str) -> bool {
+        self.refused_children.contains(child)
     }
 
     pub(super) fn is_over(&self) -> bool {
@@ -374,6 +387,16 @@ impl Request {
 
     pub(super) fn is_child(&self) -> bool {
         matches!(self.receiver, Receiver::Children(_))
+    }
+
+    fn children(&self) -> &[String] {
+        if let Receiver::Children(ids) = &self.receiver { ids } else { &[] }
+    }
+
+    /// The newest child, if `error` says that it never started. The error of a child that has run has details.
+    fn refused_child(&self, error: &TaskError) -> Option<String> {
+        let is_refused = |id: &&String| error.message.starts_with(&unstartable(&error.code, id, "").message);
+        self.children().last().filter(|_| error.details.is_none()).filter(is_refused).cloned()
     }
 
     fn send(&mut self, at: Moment) {

@@ -16,7 +16,6 @@ use workflow::key::{Key, ROOT};
 use workflow::state::{RunStatus, Status};
 
 use super::forecast::{Harms, LISTED_MAX, Listed};
-use super::started_children::started_children;
 use super::{fold_of, history_for};
 use super::{prepare_copy, target_definition, with_copy};
 use crate::api::Redrive;
@@ -108,7 +107,7 @@ impl Repeats {
 
     fn with_harms(context: &Context, run: &Run, affected: AffectedWork, definition: &LoadedDefinition) -> Result<Self> {
         let fold = fold_of(context, run)?;
-        let mut children = started_children(run, &fold, affected.children.clone());
+        let mut children = affected.started_children(&run.facts(context.group.now_ms()), &fold);
         let mut forecast = Forecast::new(run, fold, &affected, definition);
         let AffectedWork { mut revised, uncorrected: mut notes, .. } = affected;
         if !revised.is_empty() && context.pause.may_repeat_lost_work(run.state().head.first_created_at_ms) {
@@ -453,20 +452,25 @@ impl Router {
             let children: Vec<_> = pending.drain(..pending.len().min(CONCURRENT_READS).min(reads_left)).collect();
             reads_left -= children.len();
             let read = |child: AffectedChild| async move {
-                let (id, shard) = (child.id.clone(), self.shard(&child.id));
-                (id, timeout_at(deadline, shard.read(FindRepeats::Child(child))).await)
+                let shard = self.shard(&child.id);
+                let found = timeout_at(deadline, shard.read(FindRepeats::Child(child.clone()))).await;
+                (child, found)
             };
-            for (id, found) in futures::future::join_all(children.into_iter().map(read)).await {
+            for (child, found) in futures::future::join_all(children.into_iter().map(read)).await {
+                let id = &child.id;
+                if !matches!(&found, Ok(Ok(found)) if found.restart.is_none()) {
+                    pending.extend(child.earlier_children());
+                }
                 match found {
                     Ok(Ok(mut found)) => {
                         pending.extend(std::mem::take(&mut found.children));
                         let is_readable = may_read(&found.workflow);
-                        report.add(&id, found, is_readable);
+                        report.add(id, found, is_readable);
                     }
                     Ok(Err(error)) if error.code == Code::NotFound => {
-                        report.add_unknown(&id, "this child was deleted, or never started")
+                        report.add_unknown(id, "this child was deleted, or never started")
                     }
-                    _ => report.add_unknown(&id, "this child could not be checked"),
+                    _ => report.add_unknown(id, "this child could not be checked"),
                 }
             }
             pending.truncate(CHILDREN_MAX + 1);

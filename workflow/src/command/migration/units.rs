@@ -100,7 +100,7 @@ impl Checker<'_> {
             if unit.status != Status::Succeeded {
                 self.found.revised_steps.insert(name.to_owned());
             } else if !self.is_past_iteration(key) {
-                self.found.warn_step(name, "has finished and keeps its result");
+                self.found.warn_step(name, kept_result(key));
             }
             if is_open {
                 self.found.warn_step(name, "is open and keeps its recorded input, also for its retries");
@@ -128,7 +128,7 @@ impl Checker<'_> {
                 self.check_task_output(new, queue, output);
             }
             if has_new_result && unit.lets_go() && !self.is_past_iteration(key) {
-                self.found.warn_step(&new.id, "has finished and keeps its result");
+                self.found.warn_step(&new.id, kept_result(key));
             }
             if !is_live || !has_begun(unit) {
                 continue;
@@ -237,4 +237,12 @@ fn dependencies<'d>(definition: &'d Definition, step: &'d Step) -> impl Iterator
 fn block_path(definition: &Definition, step: &Step) -> key::Key {
     let parent = step.parent.map(|index| definition.step(index));
     parent.map_or_else(key::Key::root, |parent| key::join(&block_path(definition, parent), &parent.id))
+}
+
+/// The warning about the step of a finished unit. Other elements of that step may still run.
+fn kept_result(key: &str) -> &'static str {
+    match key::segments(key).any(|segment| key::Segment::parse(segment).element.is_some()) {
+        true => "keeps the results of its finished elements",
+        false => "has finished and keeps its result",
+    }
 }
