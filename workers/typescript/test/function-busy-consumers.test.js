@@ -14,6 +14,13 @@ async function listen(ctx, queue) {
   }
 }
 
+/** A reply acknowledges a signal even beside a stopped loop, unless the text shows that loop to be its consumer. */
+async function answered(ctx, ref) {
+  const signal = await ctx.receiveSignal(ref.name, ref);
+  await signal.reply(true);
+  return signal.payload;
+}
+
 async function transfer(ctx, item, pause) {
   await ctx.publish("debited", item);
   await pause(ctx, item);
@@ -369,9 +376,12 @@ for (const [mode, options] of Object.entries(WORKERS)) {
   );
 
   check(
-    "a stopped heartbeat lists no entry of a list",
-    async (ctx, queue) => {
-      void listen(ctx, queue);
+    "a stopped heartbeat lists no answered entry of a list",
+    async (ctx) => {
+      const notes = [];
+      void (async () => {
+        for (;;) await ctx.publish("queued", notes.push(await answered(ctx, job)));
+      })();
       await cancelled(ctx, async () => {
         for (let beats = 1; ; beats++) {
           await ctx.publish("beat", beats);
@@ -379,17 +389,17 @@ for (const [mode, options] of Object.entries(WORKERS)) {
         }
       });
     },
-    "beat:1 job=2 queued:2 close",
+    "beat:1 job=2 queued:1 close",
     [],
   );
 
   check(
-    "a stopped loop over other items lists no entry of a list",
+    "a stopped loop over other items lists no answered entry of a list",
     async (ctx) => {
       const notes = [];
       const lines = [1, 2];
       void (async () => {
-        for (;;) await ctx.publish("queued", notes.push(await ctx.waitForSignal("job", job)));
+        for (;;) await ctx.publish("queued", notes.push(await answered(ctx, job)));
       })();
       await cancelled(ctx, async () => {
         for (const line of lines) await transfer(ctx, line, clearing);
@@ -400,13 +410,13 @@ for (const [mode, options] of Object.entries(WORKERS)) {
   );
 
   check(
-    "a stopped consumer of its input lists no setting",
+    "a stopped consumer of its input lists no answered setting",
     async (ctx, queue) => {
       const settings = { limit: 0 };
       queue.put(1);
       void (async () => {
         for (;;) {
-          settings.limit = await ctx.waitForSignal("flag", flag);
+          settings.limit = await answered(ctx, flag);
           await ctx.publish("limit", settings.limit);
         }
       })();

@@ -137,7 +137,9 @@ for (const [mode, options] of Object.entries(WORKERS)) {
           if (starter !== "listener") await isStarted.promise;
           for (let count = 0; ; count++) await ctx.sleep("pause", count < 30 ? 1 : "1d");
         };
-        void on(ctx, permit, (value) => ctx.publish("setting", value));
+        void (async () => {
+          for (;;) await ctx.publish("setting", await ctx.waitForSignal("permit", permit));
+        })();
         void (starter === "listener" ? on(ctx, job, () => void poll()) : poll());
         if (starter === "promise") void on(ctx, job, isStarted.resolve);
         if (starter === "main") isStarted.resolve(await ctx.waitForSignal("start", job));

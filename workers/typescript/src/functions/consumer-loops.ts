@@ -33,6 +33,7 @@ export interface Take {
 
 const verdicts = new Map<string, boolean>();
 const takes = new Map<string, Take | undefined>();
+const loops = new Map<string, string | undefined>();
 
 /**
  * True if code that was woken at `origin` has not finished that work at `place`. Both come from `placeOfHook`. They
@@ -43,6 +44,16 @@ export function isInItem(origin: string, place: string): boolean {
   const verdict = verdicts.get(key) ?? judge(origin, place);
   if (verdicts.size < MAX_CACHED) verdicts.set(key, verdict);
   return verdict;
+}
+
+/** Identifies the outermost loop around this place in its function, if there is one. */
+export function loopAt(place: string): string | undefined {
+  if (loops.has(place) || !PLACE.test(place)) return loops.get(place);
+  const [text, index] = locate(place);
+  const loop = outermostLoop(text, index);
+  const id = loop && `${PLACE.exec(place)![1]}:${loop[0]}`;
+  if (loops.size < MAX_CACHED) loops.set(place, id);
+  return id;
 }
 
 /** Defined if the code that waits at this place may have taken an item, in this iteration of its outermost loop. */

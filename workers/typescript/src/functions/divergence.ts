@@ -119,7 +119,7 @@ export function compareWithRecord(
   spec.source = recorded.source;
   if (BLOCKS.includes(spec.kind)) spec.excerpt = recorded.excerpt;
   if (spec.digest !== recorded.digest && isHarmlessChange(spec, input, recorded)) spec.digest = recorded.digest;
-  if (step.isSkipped || step.isPast) return;
+  if (step.isSkipped || step.isPast || replay.options.signalTrial?.mayDiffer(step)) return;
   const difference = mismatch(key, isFormer ? { ...spec, digest: recorded.digest } : spec, recorded);
   const isCompensable = isOpen && recorded.kind === "inline" && !!recorded.compensate;
   if (difference) replay.diverged(difference);

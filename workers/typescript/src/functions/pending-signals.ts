@@ -10,7 +10,7 @@
 //   It only repeats the signal before it                                     handled
 //
 // Beyond the limits of trials, a pending signal counts as handled if its code plainly stores it. If the code does not
-// repeat its run in a trial, a stored signal is an open item too.
+// repeat its run in a trial, a stored signal is an open item too. `StoppedLoops` narrows what counts as an effect.
 import { parse } from "../json.js";
 import { runningWork, type Work } from "./beneficiaries.js";
 import { blocksAround, namePath } from "./finished-blocks.js";
@@ -22,7 +22,8 @@ import type { Replay } from "./replay.js";
 import type { Search } from "./signal-trials.js";
 import { declares, mayRead } from "./source-text.js";
 import type { Step } from "./step.js";
-import { ACTIONS, PUBLICATIONS, SLEEPS, type Variation } from "./transcript.js";
+import { StoppedLoops } from "./stopped-loops.js";
+import { ACTIONS, PUBLICATIONS, SLEEPS, type StoppedStep, type Variation } from "./transcript.js";
 
 const MAX_TRIALS = 64;
 /**
@@ -55,16 +56,20 @@ interface Ending {
   omitted: string[];
   /** The code repeats the run if nothing varies. */
   isRepeatable?: boolean;
+  /** The keys of the signals that a stopped loop may have in its queue, and the steps of those loops. */
+  queued: Set<string>;
+  stopped: StoppedStep[];
 }
 
 export class PendingSignals {
+  readonly stoppedLoops: StoppedLoops;
   readonly #signals = new WeakMap<Handling, Signal>();
   /** The newest signal of each name path. */
   readonly #newest = new Map<string, Signal>();
   /** For each receiver, the turn of the newest signal for which it has begun an effect. */
   readonly #actedTurns = new WeakMap<Work, number>();
-  /** The texts that no trial runs, each with the last turn in which it may have begun to read a variable. */
-  readonly #closures = new Map<string, number>();
+  /** The texts that no trial runs, each with the last step and turn in which it may have begun to read a variable. */
+  readonly #closures = new Map<string, { step: Step; turn: number }>();
   /** The name paths of the finished blocks with an effect or a publication. */
   readonly #actingBlocks = new Set<string>();
   /** The last turn with the result of an inline step, or of a block that may have had one. */
@@ -72,7 +77,9 @@ export class PendingSignals {
   #costlyEnds = 0;
   #hasWarned = false;
 
-  constructor(private readonly replay: Replay) {}
+  constructor(private readonly replay: Replay) {
+    this.stoppedLoops = new StoppedLoops(replay);
+  }
 
   /** Takes the records inside finished blocks. A sample of those has every name path. */
   noteRecords(records: readonly StepRecord[]): void {
@@ -87,6 +94,7 @@ export class PendingSignals {
     const { listeners, turn, hasSignals } = this.replay;
     const { kind, timeout_ms, deadline_ms } = step.spec;
     if (!hasSignals) return;
+    this.stoppedLoops.onRequest(step);
     const isPublication = PUBLICATIONS.includes(kind);
     const isAction = ACTIONS.includes(kind) || (this.#mayHaveActed(step) && !this.replay.mayEnter(step));
     if (isAction || isPublication) for (const block of step.parent!.chain()) block.hasActed = true;
@@ -145,7 +153,9 @@ export class PendingSignals {
     const signals = signalsIn(block);
     const isCostly = !!block.parent && transcript.turns.length > MAX_TURNS_FOR_BLOCK;
     const trialsLeft = isCostly && this.#costlyEnds >= MAX_COSTLY_ENDS ? 0 : MAX_TRIALS;
-    const ending: Ending = { block, outcome, trialsLeft, omitted: [] };
+    const queued = new Set(signals.filter((it) => this.#mayBeQueued(it)).map(({ step }) => step.key));
+    const stopped = queued.size > 0 ? this.stoppedLoops.steps() : [];
+    const ending: Ending = { block, outcome, trialsLeft, omitted: [], queued, stopped };
     const causes = listeners.causesOfEnd(block);
     losers.forget(new Set(signals.map(({ step }) => step)));
     for (const { step } of signals) step.parent!.block!.signals.clear();
@@ -189,16 +199,21 @@ export class PendingSignals {
 
   #noteClosures(step: Step): void {
     const codes = this.#newest.size > 0 ? (iterationOf(step.key) ? step.parent! : step).bodies : [];
-    for (const code of codes) this.#closures.set(String(code), this.replay.turn);
+    for (const code of codes) this.#closures.set(String(code), { step, turn: this.replay.turn });
   }
 
   /** The pending signals of each receiver, oldest first. The receiver with the newest signal comes first. */
   #byReceiver(signals: Signal[]): Signal[][] {
     const groups = [...Map.groupBy(signals.sort(byTurn), ({ step }) => step.work?.outermostReader ?? step).values()];
+    const isHandled = (signal: Signal): boolean => isAcknowledged(signal) && !this.#mayBeQueued(signal);
     const pending = groups.map((group) =>
-      group.slice(group.findLastIndex(isAcknowledged) + 1).filter((it) => !this.#hasActed(it.handling) && !isBeat(it)),
+      group.slice(group.findLastIndex(isHandled) + 1).filter((it) => !this.#hasActed(it.handling) && !isBeat(it)),
     );
     return pending.filter(({ length }) => length > 0).sort((a, b) => byTurn(b.at(-1)!, a.at(-1)!));
+  }
+
+  #mayBeQueued({ step }: Signal): boolean {
+    return this.stoppedLoops.mayConsume(step) && mayStore(step);
   }
 
   /** True if the receiver of this signal has itself begun an effect for it, or for a later one. */
@@ -284,7 +299,9 @@ export class PendingSignals {
   }
 
   #mayBeRead(signal: Signal): boolean {
-    const closures = [...this.#closures].filter(([, turn]) => turn >= signal.handling.turn);
+    const closures = [...this.#closures].filter(
+      ([, { step, turn }]) => turn >= signal.handling.turn && !this.stoppedLoops.hasRequested(step),
+    );
     const names = closures.length > 0 && this.#storedNames(signal);
     return !!names && closures.some(([text]) => mayRead(text, names, this.#handler));
   }
@@ -301,7 +318,9 @@ export class PendingSignals {
 
 function* isSame(ending: Ending, variation: Variation): Search<boolean> {
   ending.trialsLeft--;
-  return (yield variation).matches(ending.outcome);
+  const { omitted = [], moved = [] } = variation;
+  const stopped = [...omitted, ...moved].some((key) => ending.queued.has(key)) ? ending.stopped : undefined;
+  return (yield { ...variation, stopped }).matches(ending.outcome);
 }
 
 function* areUnused(ending: Ending, signals: Signal[]): Search<boolean> {

@@ -25,7 +25,7 @@ interface Turn {
   /** The keys of the steps that the code has requested. */
   requests: string[];
   /** What the code of each block has done. A trial without this turn may lack an optional output. */
-  outputs: { block: Step; text: string; isOptional: boolean }[];
+  outputs: { block: Step; step?: Step; text: string; isOptional: boolean }[];
 }
 
 export class Transcript {
@@ -86,7 +86,7 @@ export class Transcript {
     this.steps.set(step.key, step);
     this.turns.at(-1)!.requests.push(step.key);
     if (!isOptional && !ACTIONS.includes(kind)) return;
-    this.#add({ block: step.parent!, text: `${step.key} ${kind} ${target} ${digest}`, isOptional });
+    this.#add({ block: step.parent!, step, text: `${step.key} ${kind} ${target} ${digest}`, isOptional });
   }
 
   onCancel(step: Step): void {
@@ -101,7 +101,7 @@ export class Transcript {
     // A result from outside that ends the block has had an effect, although a trial gets the block's result anyway.
     const { step, requests } = this.turns.at(-1)!;
     const isOptional = !step || step.chain().includes(block) || block.chain().some(({ key }) => requests.includes(key));
-    this.#add({ block, text: `${block.key} end ${outcome}`, isOptional });
+    this.#add({ block, step: block, text: `${block.key} end ${outcome}`, isOptional });
   }
 
   onDelivery(step: Step, result: StepRecord): void {
@@ -125,6 +125,15 @@ export class Transcript {
   }
 }
 
+/** A step at which a loop is stopped. */
+export interface StoppedStep {
+  key: string;
+  /** The keys of all steps at which that loop is stopped, and of the blocks around them. */
+  keys: Set<string>;
+  /** The keys of the loop's steps since the previous one with its name. */
+  round: string[];
+}
+
 /** The keys of the results that a trial changes. */
 export interface Variation {
   omitted?: string[];
@@ -134,6 +143,8 @@ export interface Variation {
   before?: string;
   /** The result that the moved steps get instead of their own. */
   replacement?: StepRecord;
+  /** Set if a stopped loop may have had the changed signals in its queue. */
+  stopped?: StoppedStep[];
 }
 
 /** Runs the code once more, and gives it the results of a transcript one at a time. It sends nothing. */
@@ -192,21 +203,31 @@ export class SignalTrial {
     return replay.hasTurn;
   }
 
+  /** True for a publication beside a stopped loop, and for the step at which that is stopped. */
+  mayDiffer({ key, spec }: Step): boolean {
+    const { stopped } = this.variation;
+    return !!stopped && (PUBLICATIONS.includes(spec.kind) || stopped.some(({ keys }) => keys.has(key)));
+  }
+
   /** True if the code has the same outputs and timers. Unless results have moved, it has them in the same turns. */
   matches(outcome: string | undefined): boolean {
     const { failure, transcript } = this.replay;
     if (failure || this.outcome !== outcome) return false;
     const delivered = new Set(transcript.turns.map(({ key }) => key));
+    // If a loop does not get to its last step, the whole round was the work on a signal.
+    const rounds = this.variation.stopped?.flatMap(({ key, round }) => (transcript.steps.has(key) ? [] : round));
+    const unfinished = new Set(rounds);
+    const isEvidence = (step?: Step): boolean => !step || !(this.mayDiffer(step) || unfinished.has(step.key));
     const outputsOf = (turns: Turn[]): string => {
       const texts = turns.flatMap(({ key, outputs }) =>
         outputs
-          .filter(({ isOptional }) => !isOptional || delivered.has(key))
+          .filter(({ step, isOptional }) => isEvidence(step) && (!isOptional || delivered.has(key)))
           .map(({ text }) => (this.variation.moved ? text : `${text} ${key}`)),
       );
       return texts.sort().join("\n");
     };
     const hasOtherTimer = ([key, step]: [string, Step]): boolean =>
-      timersOf(step) !== timersOf(this.original.steps.get(key) ?? step);
+      isEvidence(step) && timersOf(step) !== timersOf(this.original.steps.get(key) ?? step);
     return (
       outputsOf(transcript.turns) === outputsOf(this.original.visibleTurns()) &&
       ![...transcript.steps].some(hasOtherTimer)

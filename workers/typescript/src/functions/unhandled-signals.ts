@@ -112,7 +112,9 @@ export class UnhandledSignals implements Observer {
 
   /** Call it before the block is left, unless it returns. */
   onStop(block: Step, reason: Stop["reason"]): void {
-    if (!block.block || !block.parent || !this.#newest) return;
+    if (!block.block || !block.parent) return;
+    this.#noteLoops(block);
+    if (!this.#newest) return;
     const suspensions = new Set(suspensionsIn(block));
     this.#stops.push({ block, reason, suspensions, loops: loopsBetweenIterations(block), waits: this.#waitsOf(block) });
   }
@@ -144,6 +146,7 @@ export class UnhandledSignals implements Observer {
   /** Call it before the entry that ends the block. Code that was suspended after `lastTurn` may still go on. */
   listUnfinished(ending: Step, lastTurn: number): void {
     this.onProgress(ending);
+    this.#noteLoops(ending);
     // The worker that has recorded this return has made the reports.
     if (ending.isPast && ending.result && !ending.result.error) return;
     this.#listBacklog(ending, this.#backlogOfBusy(ending));
@@ -164,6 +167,13 @@ export class UnhandledSignals implements Observer {
         consumers.push(suspension);
     }
     this.#listBacklog(ending, backlogOf(consumers, ending));
+  }
+
+  #noteLoops(block: Step): void {
+    if (!this.replay.hasSignals || !block.block?.open.size) return;
+    const continuing = waitingCode(this.continuing.map((work) => ({ work, turn: 0 })));
+    const stopped = suspensionsIn(block).filter(({ work }) => !continuing.has(work));
+    this.replay.pending.stoppedLoops.onStop(block, stopped, (work) => waitingCode([{ work, turn: 0 }]));
   }
 
   /** Leaves out the code that continues as new, and each consumer that was woken at its queue, with its callers. */
