@@ -53,10 +53,16 @@ class Run:
     """The time of the last `StepAdded` of each step name."""
     reports: dict[str, int] = field(default_factory=dict)
     """The sequence number of each label."""
+    unfinished: dict[str, int] = field(default_factory=dict)
+    """The statement of each step that has not succeeded, by its key."""
 
 
 def name_of(event: Event) -> str:
     return str(event.get("step", "")).rpartition(".")[2].partition("@")[0]
+
+
+def statement_of(name: str) -> int:
+    return int(re.sub(r"\D", "", name) or SDK_STATEMENT)
 
 
 def read_runs(events: Sequence[Event]) -> list[Run]:
@@ -66,6 +72,8 @@ def read_runs(events: Sequence[Event]) -> list[Run]:
     for event in events:
         step = event.get("step", "")
         name = name_of(event)
+        if event["type"] == "StepSucceeded":
+            runs[-1].unfinished.pop(step, None)
         match event["type"]:
             case "WorkflowCreated":
                 runs.append(Run())
@@ -74,11 +82,10 @@ def read_runs(events: Sequence[Event]) -> list[Run]:
             case "StepAdded":
                 added[step] = event["seq"]
                 runs[-1].added_ms[name] = event["timestamp_ms"]
+                runs[-1].unfinished[step] = statement_of(name)
             case "SignalConsumed":
                 taking[step] = runs[-1].signals[event["signal_seq"]]
-                taking[step].takes.append(
-                    Take(int(re.sub(r"\D", "", name) or SDK_STATEMENT), added[step], event["seq"])
-                )
+                taking[step].takes.append(Take(statement_of(name), added[step], event["seq"]))
             case "SignalReturned":
                 runs[-1].signals[event["signal_seq"]].takes[-1].end = event["seq"]
             case "StepSucceeded" if step in taking:

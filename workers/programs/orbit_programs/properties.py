@@ -8,11 +8,23 @@ from math import inf
 
 from . import edits
 from .generator import Case
-from .history import SDK_STATEMENT
+from .history import SDK_STATEMENT, Run, statement_of
 from .interpreter import Action, Expectation, Refund, interpret
 from .observation import Observation, Status
 from .order import misordered
-from .program import CONCURRENT_FORMS, HOLDERS, LAST_LISTENERS, LISTENERS, STOPPED_CONSUMERS, Form, Statement, walk
+from .program import (
+    CHARGES,
+    CONCURRENT_FORMS,
+    HOLDERS,
+    LAST_LISTENERS,
+    LISTENERS,
+    QUOTES,
+    STOPPED_CONSUMERS,
+    Block,
+    Form,
+    Statement,
+    walk,
+)
 
 # The released SDKs cannot run these, so a refusal before the first effect is right too.
 REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
@@ -21,6 +33,7 @@ REFUSABLE_FORMS = (Form.CAMEL_CASE, Form.TIMEOUT)
 LEFTOVER_FORMS = (*LAST_LISTENERS, *HOLDERS)
 # The signal of a plain prefetch must go back to the buffer instead.
 LISTABLE_FORMS = tuple(form for form in LEFTOVER_FORMS if form is not Form.PREFETCH)
+LOOPS = (Form.LOOP, Form.REPEAT, Form.DEADLINE)
 NATIVE_SELECTS = (Form.SELECT_NATIVE, Form.SELECT_NO_CANCEL, Form.SELECT_HELPERS, Form.SELECT_GROUP)
 
 # The SDKs refuse to retire a step that a signal has overlapped. An old worker can record that after the check.
@@ -220,6 +233,44 @@ def _beside_busy_consumer(statements: list[Statement], seen: Observation) -> set
     return {it.payload for it in signals if it.takes[-1].statement in background and isinstance(it.payload, int)}
 
 
+def _stoppable_blocks(statement: Statement) -> tuple[Block, ...]:
+    if statement.form in (*LISTENERS, Form.CANCEL_SCOPE):
+        return statement.blocks[:-1]
+    return statement.blocks if statement.form in (Form.RACE, Form.RACE_NATIVE, Form.SPAWN, *CONCURRENT_FORMS) else ()
+
+
+def _has_stopped_loop(statements: list[Statement], run: Run) -> bool:
+    """True if a loop has begun in code that can be stopped, and has left a step or its block unfinished."""
+    begun = set(map(statement_of, run.added_ms))
+    for outer in statements:
+        for loop in (it for block in _stoppable_blocks(outer) for it in walk(block) if it.form in LOOPS):
+            inside = {it.id for it in walk((loop,))}
+            if inside & begun and {outer.id, *inside} & set(run.unfinished.values()):
+                return True
+    return False
+
+
+def _beside_stopped_loop(statements: list[Statement], expected: Expectation, seen: Observation) -> set[int]:
+    """The signals that a listener may have stored and has only published, in a run that has stopped a loop."""
+    runs = [it for it in seen.runs if _has_stopped_loop(statements, it)]
+    counts = dict(seen.reports)
+
+    def is_only_published(action: Action) -> bool:
+        statement = action.statement
+        if statement.form is Form.COUNT:
+            # The input of a step has the number of votes up to the nap.
+            label, _, number = action.label.rpartition(".")
+            return int(number) >= -counts.get(f"{label}.nap", 0)
+        if statement.form in LISTENERS:
+            # TypeScript cannot tell whether a handler stores its argument.
+            handlers = [it for block in statement.blocks[:-1] for it in walk(block)]
+            return bool(statement.blocks[:-1]) and not any(it.form in (*CHARGES, *QUOTES) for it in handlers)
+        return statement.form is Form.BATCH
+
+    reported = [it for it in _received(expected, seen) if any(it[0].label in run.reports for run in runs)]
+    return {payload for action, payload in reported if is_only_published(action)}
+
+
 def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Iterator[Violation]:
     for payload in seen.redelivered_signals:
         yield Violation(Kind.WRONG_SIGNAL, f"{payload} has reached a listener, and also the next run")
@@ -260,7 +311,7 @@ def _signals_kept(case: Case, expected: Expectation, seen: Observation) -> Itera
     # Go cannot rule out that a closure has read the signal of a helper, and so does not give it back.
     listable = {*LISTABLE_FORMS, *([Form.SELECT_HELPERS] if Form.CLOSURE in forms.values() else [])}
     in_writing_branches = _in_writing_branches(statements)
-    beside_consumer = _beside_busy_consumer(statements, seen)
+    beside_consumer = _beside_busy_consumer(statements, seen) | _beside_stopped_loop(statements, expected, seen)
     for id, payload in valid:
         # A failure leaves the other tasks behind, and the end of their scope stops them.
         may_be_listed = id in in_tasks or ((forms[id] in listable or id in in_writing_branches) and payload not in used)

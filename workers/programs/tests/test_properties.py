@@ -151,6 +151,31 @@ def test_busy_consumer_in_its_own_item_may_list_only_signals_of_background_code(
     assert is_needless(statement("wait", 1), {"busy_item2": {}})
 
 
+def test_published_signal_may_be_listed_only_beside_a_stopped_loop():
+    def is_needless(handler, form="loop", begun="sleep4", unfinished=(2,)):
+        stopped = statement("cancel_scope", 2, [statement(form, 3, [statement("sleep", 4)])], [])
+        run = Run(added_ms={begun: 0}, reports={"0/1.0": 1}, unfinished={str(it): it for it in unfinished})
+        signals = {"consumed_signals": [(1, 3000)], "listed_signals": [3000]}
+        seen = completed(1, runs=[run], accepted_signals=1, reports=[("0/1.0", 3000)], **signals)
+        return Kind.NEEDLESS_ITEM in kinds(program(statement("listen", 1, handler, [stopped])), seen)
+
+    assert not is_needless([])
+    assert is_needless([step(5)])
+    assert is_needless([], form="scope")
+    assert is_needless([], begun="hold2")
+    assert is_needless([], unfinished=(1,))
+
+
+@pytest.mark.parametrize(("counted", "is_needless"), [(0, False), (1, True)])
+def test_vote_beside_a_stopped_loop_may_be_listed_unless_a_step_has_counted_it(counted, is_needless):
+    stopped = statement("cancel_scope", 2, [statement("loop", 3, [statement("sleep", 4)])], [])
+    run = Run(added_ms={"sleep4": 0}, reports={"0/1.0": 1}, unfinished={"main.hold2@1": 2})
+    signals = {"consumed_signals": [(1, 7000)], "listed_signals": [7000]}
+    reports = [("0/1.0", 7000), ("0/1.nap", -counted), ("0/1.work", -1)]
+    seen = completed(1, runs=[run], accepted_signals=1, reports=reports, **signals)
+    assert (Kind.NEEDLESS_ITEM in kinds(program(statement("count", 1), stopped), seen)) == is_needless
+
+
 def test_loser_may_be_listed_only_in_a_branch_that_changes_a_variable_from_a_block():
     def verdict(form):
         code = program(statement("race_timer", 1, [statement("select_no_cancel", 2), statement(form, 3, [], [])]))

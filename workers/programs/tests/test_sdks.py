@@ -50,6 +50,17 @@ def consumer_after_a_cancelled_listener():
     return Case(30564, program(consumer, listener, statement("stall_consumer", 11)))
 
 
+@pytest.mark.parametrize("language", ["python", "typescript"])
+def test_listener_beside_a_stopped_loop(language, tmp_path):
+    loop = statement("loop", 3, [statement("sleep", 4), step(5), statement("sleep", 6)])
+    stopped = statement("cancel_scope", 2, [loop], [statement("sleep", 7)])
+    main = [stopped, statement("deadline", 8)]
+    forms = ["listen", "listen_queue"] * 4
+    cases = [Case(seed, program(statement(form, 1, [], main))) for seed, form in enumerate(forms, 41)]
+    runs = simulated_host.run(os.environ["ORBIT_BIN"], LANGUAGES[language](WORKERS / language), cases, tmp_path)
+    assert [it for case, seen in zip(cases, runs, strict=True) for it in violations(case, seen)] == []
+
+
 RARE_CASES = [failure_beside_an_unread_helper, order_of_returned_signals, consumer_after_a_cancelled_listener]
 
 
