@@ -78,6 +78,12 @@ pub enum Receiver {
     Kept,
 }
 
+impl Receiver {
+    fn children(&self) -> &[String] {
+        if let Self::Children(ids) = self { ids } else { &[] }
+    }
+}
+
 macro_rules! named {
     ($($(#[$doc:meta])* $name:ident { $($(#[$word_doc:meta])* $variant:ident = $text:literal,)* })*) => { $(
         $(#[$doc])*

@@ -46,6 +46,16 @@ impl TaskError {
         Self::permanent("EXPRESSION_ERROR", fault.to_string())
     }
 
+    /// The error of a start or a signal that `execution` has refused.
+    pub(crate) fn refusal(code: &str, execution: &str, message: &str) -> Self {
+        Self::permanent(code, format!("execution {execution}: {message}"))
+    }
+
+    /// True for such an error. That of a child that has run has details.
+    pub(crate) fn is_refusal_by(&self, execution: &str) -> bool {
+        self.details.is_none() && self.message.starts_with(&Self::refusal(&self.code, execution, "").message)
+    }
+
     /// True for the error of a child whose work neither it nor its step has undone.
     pub(crate) fn has_left_work(&self) -> bool {
         let details = self.details.as_ref().map(Payload::value);

@@ -35,7 +35,7 @@ pub fn undeliverable(code: &str, receiver: &str, message: &str) -> TaskError {
         "OVERLOADED" => "SIGNAL_BUFFER_FULL",
         code => code,
     };
-    TaskError { retryable: code == "SIGNAL_BUFFER_FULL", ..refused_by(code, receiver, message) }
+    TaskError { retryable: code == "SIGNAL_BUFFER_FULL", ..TaskError::refusal(code, receiver, message) }
 }
 
 /// The error of a child whose start was refused with `code` (L8).
@@ -46,11 +46,7 @@ pub fn unstartable(code: &str, child: &str, message: &str) -> TaskError {
         "INVALID_INPUT" => "INPUT_CONTRACT_VIOLATION",
         code => code,
     };
-    refused_by(code, child, message)
-}
-
-fn refused_by(code: &str, execution: &str, message: &str) -> TaskError {
-    TaskError::permanent(code, format!("execution {execution}: {message}"))
+    TaskError::refusal(code, child, message)
 }
 
 /// The result of a delivery to another execution.

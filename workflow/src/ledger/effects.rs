@@ -200,7 +200,7 @@ impl EffectRow {
     /// The ids of the children that it has started.
     #[must_use]
     pub fn children(&self) -> &[String] {
-        if let Receiver::Children(ids) = &self.receiver { ids } else { &[] }
+        self.receiver.children()
     }
 }
 

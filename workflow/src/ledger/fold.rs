@@ -8,7 +8,6 @@ use super::scopes::Scopes;
 use super::signals::{is_redelivery, repeated_item};
 use super::stored_notes;
 use super::{Handover, Item, ItemKind, Ledger, Note, Receiver, Resolution};
-use crate::command::unstartable;
 use crate::decide::facts::Facts;
 use crate::definition::extras::LoadedDefinition;
 use crate::event::working::{Event, Recorded, StepScheduled};
@@ -284,7 +283,7 @@ impl LedgerFold {
 
     /// The id of every child that a unit has asked for, under any of its idempotency keys, oldest first.
     pub(crate) fn children(&self) -> impl Iterator<Item = (&Key, &String)> {
-        self.requests.iter().flat_map(|request| request.children().iter().map(|id| (&request.unit, id)))
+        self.requests.iter().flat_map(|request| request.receiver.children().iter().map(|id| (&request.unit, id)))
     }
 
     pub(crate) fn was_refused(&self, child: &str) -> bool {
@@ -389,14 +388,9 @@ impl Request {
         matches!(self.receiver, Receiver::Children(_))
     }
 
-    fn children(&self) -> &[String] {
-        if let Receiver::Children(ids) = &self.receiver { ids } else { &[] }
-    }
-
-    /// The newest child, if `error` says that it never started. The error of a child that has run has details.
+    /// The newest child, if `error` says that it never started.
     fn refused_child(&self, error: &TaskError) -> Option<String> {
-        let is_refused = |id: &&String| error.message.starts_with(&unstartable(&error.code, id, "").message);
-        self.children().last().filter(|_| error.details.is_none()).filter(is_refused).cloned()
+        self.receiver.children().last().filter(|id| error.is_refusal_by(id)).cloned()
     }
 
     fn send(&mut self, at: Moment) {
