@@ -115,6 +115,10 @@ func TestAStoppedConsumerListsTheBacklogOfOuterListeners(t *testing.T) {
 			liveAndReplayed(t, name+"/"+form, func(x *fixture) {
 				r := x.launch(stoppedTransfers(x, stop, consume), orbit.Uses(other))
 				r.fill()
+				if form == "task per item" {
+					// The last item has begun too. A stop during its debit would leave that step in doubt.
+					r.await("StepAdded", "stuck@2")
+				}
 				r.send("proceed", 0)
 				r.await("StepAdded", "close")
 				r.wantListed("main.add@2 main.import@1")
