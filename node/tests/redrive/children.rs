@@ -85,7 +85,8 @@ fn child_follows_its_parent_back_to_the_first_version() {
 
 #[test]
 fn start_is_compared_with_the_first_version_of_a_child_that_has_moved() {
-    let (pay, order) = (document("pay", CHARGE_AND_MAIL), parent("order", "pay", ""));
+    let pay = document("pay", CHARGE_AND_MAIL);
+    let order = parent("order", "pay", "");
     let shop = Shop::new(&[&pay, &order, &fixed(&pay, "old", "new"), &order.replace("1.0.0", "2.0.0")]);
     shop.start("order", "o");
     shop.succeed("charge");
